@@ -1,7 +1,7 @@
-//! How many transfers a second can one core post to the book, all checks made, nothing written to disk?
+//! Measures how many transfers per second one core can post to the book, with all checks and no disk writes.
 //!
-//! Batches of 8,189 between evenly drawn accounts; full chunks are forgotten at once, as if sealed. `earning` asks what it costs a
-//! transfer that both of its accounts earn interest.
+//! Batches of 8,189 transfers between uniformly chosen accounts. Full chunks are discarded immediately, as if
+//! sealed. `earning` measures the extra cost when both accounts earn interest.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fen_benches::{IdScheme, Random, account, account_id, transfers};
@@ -48,7 +48,7 @@ fn apply(criterion: &mut Criterion) {
     group.finish();
 }
 
-/// All accounts earn from the first day on.
+/// Opens a deposit on every account, so that all earn interest from the first day.
 fn open_deposits(book: &mut Book, mut clock: u64, accounts: u64) -> u64 {
     let product = DepositProduct {
         id: 201,

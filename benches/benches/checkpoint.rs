@@ -1,6 +1,8 @@
-//! How long does a checkpoint of a book's pages take, on a real disk, synced: of all pages, and of a tenth of them?
+//! Measures the time to write and sync a checkpoint on a real disk, for all of a book's pages and for a tenth
+//! of them.
 //!
-//! 64 MiB of pages, half a million accounts' worth. Only changed pages are written; the manifest names all.
+//! 64 MiB of pages, or half a million accounts. Only changed pages are written, but the manifest lists all of
+//! them.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use fen_store::checkpoint::{PAGE_BYTES, PageId, PageStore};

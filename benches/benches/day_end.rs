@@ -1,16 +1,17 @@
-//! How long does one core close a day for, a thirtieth of the loans falling due on it, and what does a borrower cost in
-//! memory? Instalments are collected from the borrowers' accounts; one borrower in a hundred cannot pay. Nothing is
-//! written to disk.
+//! Measures day-end time on one core with a thirtieth of the loans due that day, and memory use per borrower.
+//! Instalments are collected from the borrowers' accounts, and one borrower in a hundred cannot pay. Nothing
+//! is written to disk.
 //!
-//! `FEN_LOANS` is the number of borrowers, a million by default. Each sample is the next day of April, so the overdue
-//! loans grow to one in a hundred; after the thirtieth the bank begins anew, off the clock.
+//! `FEN_LOANS` sets the number of borrowers, one million by default. Each sample closes the next day of
+//! April, so overdue loans grow to one in a hundred. After the thirtieth, the bank is rebuilt outside the
+//! measured time.
 
 use criterion::{Criterion, SamplingMode, Throughput, criterion_group, criterion_main};
 use fen_benches::loans::{Bank, date};
 use fen_loadgen::measure::resident;
 use std::time::{Duration, Instant};
 
-/// April's days, as days counted from the first of March.
+/// The days of April, as offsets from 1 March.
 const APRIL: std::ops::RangeInclusive<u64> = 31..=60;
 
 fn bank_with_loans(loans: u64) -> Bank {

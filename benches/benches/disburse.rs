@@ -1,7 +1,8 @@
-//! How many loans a second can one core pay out: account checked, loan and schedule made, money posted, nothing written
-//! to disk?
+//! Measures how many loans per second one core can disburse: checking the account, creating the loan and
+//! schedule, and posting the money, with no disk writes.
 //!
-//! Commands of 1,024 orders to borrowers who have an account and no loan yet, beside a million loans.
+//! Commands of 1,024 disbursements to borrowers who have an account but no loan yet, in a book that already
+//! has a million loans.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use fen_benches::loans::{Bank, ORDERS, date};

@@ -1,7 +1,8 @@
-//! What does it cost a gateway to take a batch off the wire, and to put its answers on it?
+//! Measures a gateway's cost of decoding a batch and encoding its responses.
 //!
-//! A full batch of 8,189 transfers as packed records and as the protocol's own messages, both ways; its answers packed
-//! and as messages; and one transfer by itself, as most clients send it. Elements are transfers.
+//! Encodes and decodes a full batch of 8,189 transfers as packed records and as the protocol's own messages,
+//! and its responses in both forms. Also measures a single transfer, which is how most clients send them.
+//! Throughput elements are transfers.
 
 use bytes::Bytes;
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
@@ -10,13 +11,13 @@ use fen_benches::{IdScheme, Random, transfers};
 use fen_book::{CreateTransferStatus, EVENTS_MAX, Outcome, Reply, Timestamp, Transfer};
 use prost::Message;
 
-/// The request that carries them as messages, encoded.
+/// Encodes a request that carries the transfers as messages.
 fn typed(batch: &[Transfer]) -> Vec<u8> {
     wire::CreateTransfersRequest { transfers: batch.iter().map(records::transfer_message).collect() }
         .encode_to_vec()
 }
 
-/// The request that carries them as records, encoded.
+/// Encodes a request that carries the transfers as packed records.
 fn packed(batch: &[Transfer]) -> Vec<u8> {
     wire::PackedBatch { records: records::pack_transfers(batch), ..wire::PackedBatch::default() }
         .encode_to_vec()

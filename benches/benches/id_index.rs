@@ -1,7 +1,8 @@
-//! How long does the journal take to say that none of a batch's 8,189 ids was seen before, and to find one that was?
+//! Measures how long the journal takes to confirm that none of a batch's 8,189 ids exists, and to find one
+//! that does.
 //!
-//! A journal of 40 chunks (2.6 M transfers), page cache warm, runs merged as the seal thread does. Ids that rise with
-//! time lie behind all that is there; random ones have to be looked for.
+//! A journal of 40 chunks (2.6 M transfers), with a warm page cache and runs merged as the seal thread would.
+//! Time-ordered ids are greater than all existing ones, while random ids must be looked up.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use fen_benches::{IdScheme, Random, transfers};

@@ -1,9 +1,9 @@
-//! What does it cost to prove history, and who pays?
+//! Measures the cost of proving history, and where that cost falls.
 //!
-//! Sealing a chunk never hashes a record for a proof: `seal` (the bench beside this one) is the whole of what the path
-//! of transfers pays, and it is the same with and without digests. What a digest pays, once for each segment and on its
-//! caller's thread, is `records of a segment`; then the root of everything, a path, and a stranger's check cost what is
-//! below. Chunks of plain transfers between 10,000 evenly drawn accounts; one thread.
+//! Sealing a chunk never hashes a record for a proof, so the `seal` benchmark is the entire cost on the
+//! transfer path, with or without digests. A digest costs `records of a segment`, once per segment and on the
+//! caller's thread. The remaining benchmarks measure the overall root, a path, and a third party's
+//! verification. Workload: chunks of plain transfers between 10,000 uniformly chosen accounts, on one thread.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use fen_benches::{IdScheme, full_chunks};
@@ -14,7 +14,7 @@ use fen_proof::{Digest, SigningKey, TreeHash};
 use fen_store::journal::Journal;
 use zerocopy::IntoBytes as _;
 
-/// The journal's segments as subtrees; nothing young.
+/// The journal's sealed segments as subtrees, without the in-memory tail.
 struct SealedSegments<'a>(&'a Journal);
 
 const CHUNK_LEVEL: u32 = CHUNK_RECORDS.ilog2();

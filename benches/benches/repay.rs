@@ -1,7 +1,8 @@
-//! How many repayments a second can one core take: account checked, money spread over what is owed, posted, nothing
-//! written to disk?
+//! Measures repayments per second on one core: checking the account, allocating the payment and posting it,
+//! with no disk writes.
 //!
-//! Commands of 1,024 orders over a million loans in turn, each of about an instalment, on the first due day.
+//! Workload: commands of 1,024 repayments cycling through a million loans, each of about one instalment, on
+//! the first due date.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use fen_benches::loans::{Bank, ORDERS, date};
@@ -9,7 +10,7 @@ use std::time::{Duration, Instant};
 
 const LOANS: u64 = 976 * ORDERS;
 
-/// Rounds over all loans until the shortest of them are nearly paid back.
+/// Number of passes over all loans, after which the shortest are nearly repaid.
 const PASSES: u64 = 4;
 
 fn bank() -> Bank {

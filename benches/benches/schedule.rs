@@ -1,9 +1,9 @@
-//! How many schedules a second does one core reckon?
+//! Measures schedules calculated per second on one core.
 //!
-//! Workload: loans whose principal and day of disbursement differ from one to the next, of three products: a microloan
-//! (0.05 % a day, five months, equal principal), an instalment loan (7.2 % a year by the day, twelve months, level) and
-//! a renovation loan (3.7 % a year per period, 96 months, level). Each the plain way into a buffer, by `schedule`,
-//! and the exact way.
+//! Workload: loans with varying principal and disbursement date, under three products: a microloan (0.05 % a
+//! day, five months, equal principal), an instalment loan (7.2 % a year accrued daily, twelve months, level)
+//! and a renovation loan (3.7 % a year per period, 96 months, level). Each is calculated by the plain fast
+//! path into a buffer, by `schedule`, and by the exact method.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fen_terms::{
@@ -36,14 +36,14 @@ fn product(amortisation: Amortisation, rate: Rate, accrual: Accrual, periods: u1
     }
 }
 
-/// The k-th loan's principal (500 to 300,000 yuan) and day (of four years).
+/// Returns the k-th loan's principal (500 to 300,000 yuan) and disbursement date (within four years).
 fn loan(k: u32) -> (Money, Day) {
     let principal = 50_000 + u128::from(k) * 7_919 % 29_950_000;
     let day = 20_454 + i32::try_from(k * 31 % 1_461).expect("a few years");
     (Money::new(principal), Day::from_number(day).expect("a day"))
 }
 
-/// Bench after bench reckons the next loan.
+/// Returns a closure that calculates the next loan on each iteration.
 fn cycle_loans(mut calculate: impl FnMut(u32)) -> impl FnMut() {
     let mut k = 0;
     move || {

@@ -1,7 +1,9 @@
-//! What does it cost to turn a full chunk of 65,536 transfers into a segment, and to put it on disk with its ids?
+//! Measures the cost of turning a full chunk of 65,536 transfers into a segment and of writing it to disk
+//! with its ids.
 //!
-//! Chunks of plain transfers between evenly drawn accounts. `encode` is the columns alone, `seal` adds hash, file, sync
-//! and the run of ids. One thread. The bytes at rest are printed first.
+//! Workload: chunks of plain transfers between uniformly chosen accounts, on one thread. `encode` measures
+//! only the column encoding; `seal` adds hashing, the file write, the sync and the id index run. The on-disk
+//! size is printed first.
 
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fen_benches::{FullChunk, IdScheme, full_chunks};

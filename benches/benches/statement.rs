@@ -1,7 +1,7 @@
-//! How long does it take to print an account's newest entries from sealed history?
+//! Measures the latency of reading an account's newest entries from sealed history.
 //!
-//! A journal of 20 chunks (1.3 M transfers) between evenly drawn accounts, on disk, page cache warm. Entries asked for:
-//! 10 and 100, newest first, with and without the balances after each.
+//! Workload: an on-disk journal of 20 chunks (1.3 M transfers) between uniformly chosen accounts, with a warm
+//! page cache. Requests 10 and 100 entries, newest first, with and without the balances after each.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fen_benches::IdScheme;
@@ -15,7 +15,8 @@ fn statement(criterion: &mut Criterion) {
     for accounts in [10_000u64, 100_000] {
         let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
         let journal = fen_benches::journal(dir.path(), CHUNKS, accounts, IdScheme::Time);
-        // Both have entries in the newest chunk with all but certainty; the walk begins in the one that has.
+        // In both workloads the account almost certainly has entries in the newest chunk. The walk starts in
+        // the newest chunk that has one.
         let slot = AccountSlot::new(5);
         let newest = (0..journal.chunks()).rev().find(|number| {
             let segment = journal.segment(*number).expect("a segment");

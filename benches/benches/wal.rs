@@ -1,7 +1,8 @@
-//! How long until a command is durable in the log, alone and when several wait together?
+//! Measures the latency until a command is durable in the log, alone and with group commit.
 //!
-//! Entries of one transfer (128 bytes) and of a full batch (1 MiB), committed after every 1, 8 and 64 of them for the
-//! small ones and 1 and 4 for the large; real disk, real sync. Released segments are recycled, as behind checkpoints.
+//! Workload: entries of one transfer (128 bytes), committed in groups of 1, 8 and 64, and of a full batch (1
+//! MiB), committed in groups of 1 and 4, on a real disk with real syncs. Released segments are recycled, as
+//! they are after checkpoints.
 
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fen_book::Timestamp;
@@ -10,7 +11,7 @@ use fen_store::wal::{Entry, GroupId, LogIndex, SegmentNumber, Wal, WalOptions};
 use std::path::Path;
 use std::sync::Arc;
 
-/// Segments that a checkpoint would still need.
+/// Number of segments that a checkpoint would still need.
 const RETAINED_SEGMENTS: u64 = 2;
 
 fn commit(wal: &mut Wal, index: &mut u64, body: &[u8], entries: u64) {

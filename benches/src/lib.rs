@@ -1,4 +1,4 @@
-//! What the benches share: the workloads of the load generator, made before the clock starts.
+//! Shared benchmark helpers: the load generator's workloads, generated before timing starts.
 
 pub mod loans;
 
@@ -12,7 +12,7 @@ use tempfile::TempDir;
 
 pub use fen_loadgen::workload::{IdScheme, Random, account, account_id};
 
-/// `count` transfers of 1 to 10,000 minor units between evenly drawn accounts.
+/// Generates `count` transfers of 1 to 10,000 minor units between uniformly chosen accounts.
 pub fn transfers(
     random: &mut Random,
     first_id: u128,
@@ -34,13 +34,13 @@ pub fn transfers(
 
 /// A chunk of the journal, with the ids of the accounts that it touches.
 pub struct FullChunk {
-    /// 65,536 records.
+    /// The chunk of 65,536 records.
     pub chunk: Arc<Chunk>,
-    /// In the order of its touches.
+    /// The account ids, in the order of the chunk's touches.
     pub account_ids: Vec<AccountId>,
 }
 
-/// The first `count` chunks of a book that posts transfers between evenly drawn accounts.
+/// Returns the first `count` chunks of a book that posts transfers between uniformly chosen accounts.
 pub fn full_chunks(count: usize, accounts: u64, ids: IdScheme) -> Vec<FullChunk> {
     let mut book = Book::new();
     let mut clock = 1_000_000_000u64;
@@ -69,7 +69,7 @@ pub fn full_chunks(count: usize, accounts: u64, ids: IdScheme) -> Vec<FullChunk>
     chunks
 }
 
-/// A journal of the first `count` chunks, on the disk under `directory`.
+/// Creates a journal of the first `count` chunks on disk under `directory`.
 pub fn journal(directory: &Path, count: usize, accounts: u64, ids: IdScheme) -> Journal {
     let disk = Arc::new(RealDisk::open(directory).expect("the directory is free"));
     let journal = Journal::open(disk, Path::new("journal")).expect("a new journal");
@@ -80,7 +80,7 @@ pub fn journal(directory: &Path, count: usize, accounts: u64, ids: IdScheme) -> 
     journal
 }
 
-/// A directory on the disk that holds the build; it goes when the bench ends.
+/// Creates a directory on the build's disk, which is removed when the benchmark ends.
 pub fn temp_dir(parent: &str) -> TempDir {
     tempfile::Builder::new()
         .prefix("fen-bench-")

@@ -1,8 +1,8 @@
-//! A bank that lends, in one book and without a disk: what the loan benches share.
+//! A lending bank in a single in-memory book, shared by the loan benchmarks.
 //!
-//! Every borrower has a deposit account and one loan: 1,000 to 30,000 yuan in 5, 10 or 20 monthly parts of equal
-//! principal, 0.02 to 0.05 % a day. Borrower `n` is a pure function of its number. Full chunks of the journal are
-//! forgotten at once, as if sealed.
+//! Every borrower has a deposit account and one loan: 1,000 to 30,000 yuan in 5, 10 or 20 monthly instalments
+//! of equal principal, at 0.02 to 0.05 % a day. Borrower `n` is a pure function of `n`. Full journal chunks
+//! are discarded immediately, as if sealed.
 
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
@@ -17,10 +17,10 @@ use fen_book::{
 use fen_terms::{Amortisation, Day, Money, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 use std::ops::Range;
 
-/// Loan orders in a command: as many as one may have.
+/// Number of loan operations per command: the maximum allowed.
 pub const ORDERS: u64 = 1_024;
 
-/// One borrower in so many has spent what was lent when it falls due.
+/// One in this many borrowers has spent the loan by the time it falls due.
 const DEFAULTER_ONE_IN: u64 = 100;
 
 const YUAN: LedgerCode = LedgerCode::new(156);
@@ -28,15 +28,15 @@ const DEPOSIT: Code = Code::new(2);
 const SHOP: AccountId = AccountId::new(1);
 const PRODUCT: u128 = 101;
 
-/// See the module's words.
+/// The lending bank. See the module documentation.
 pub struct Bank {
-    /// Its books.
+    /// The bank's book.
     pub book: Book,
     clock: u64,
     last_id: u128,
 }
 
-/// A day, counted from the first of March 2026.
+/// Returns the date that is a given number of days after 1 March 2026.
 pub fn date(days_after_march_1: u64) -> BusinessDate {
     let first = Day::from_ymd(2026, 3, 1).expect("the first of March is a day");
     let day = first.plus_days(i64::try_from(days_after_march_1).expect("a few days")).expect("a day of that year");
@@ -60,7 +60,8 @@ fn periods(number: u64) -> u16 {
 }
 
 impl Bank {
-    /// A bank with one product, whose instalments day-end collects or borrowers pay by themselves.
+    /// Creates a bank with one product, whose instalments are either collected at day-end or repaid by the
+    /// borrowers.
     pub fn new(auto_debit: bool) -> Self {
         let mut bank = Self { book: Book::new(), clock: 1_000_000_000, last_id: 0 };
         let shop = Account { id: SHOP, ledger: YUAN, code: DEPOSIT, ..Account::default() };
@@ -92,7 +93,7 @@ impl Bank {
         reply
     }
 
-    /// Carries out a loan command.
+    /// Executes a loan command.
     pub fn loans(&mut self, body: &[u8]) -> LoanReply {
         let Reply::Loans(reply) = self.apply(&Command::Loans(body)) else {
             panic!("a loan command is answered as one")
@@ -100,7 +101,7 @@ impl Bank {
         reply
     }
 
-    /// Carries out loan orders, all of which must be granted.
+    /// Executes loan operations, all of which must succeed.
     pub fn execute_all(&mut self, body: &[u8]) {
         let LoanReply::Orders(outcomes) = self.loans(body) else { panic!("orders are answered as such") };
         assert!(outcomes.iter().all(|outcome| outcome.status == LoanStatus::Created), "all are granted");
@@ -121,7 +122,7 @@ impl Bank {
         }
     }
 
-    /// The bytes of a command with one order for each borrower.
+    /// Encodes a command with one operation for each borrower.
     fn command(
         &mut self,
         numbers: impl Iterator<Item = u64>,
@@ -136,7 +137,7 @@ impl Bank {
         LoanCommand::Orders(last_id.collect()).encode()
     }
 
-    /// Loans paid out.
+    /// Encodes a command that disburses the borrowers' loans.
     pub fn disbursement(&mut self, numbers: impl Iterator<Item = u64>, effective_date: BusinessDate) -> Vec<u8> {
         self.command(numbers, effective_date, |number| {
             let rate = Percent::new(2 + pseudo_random(number ^ 0xffff, 4), 100).expect("hundredths of a per cent");
@@ -154,7 +155,7 @@ impl Bank {
         })
     }
 
-    /// A part of the principal and some interest paid back.
+    /// Encodes a command that repays part of the principal and some interest.
     pub fn repayment(&mut self, numbers: impl Iterator<Item = u64>, effective_date: BusinessDate) -> Vec<u8> {
         self.command(numbers, effective_date, |number| LoanAction::Repay {
             account_id: AccountId::ZERO,
@@ -163,7 +164,7 @@ impl Bank {
         })
     }
 
-    /// Those who are poor spend all they were lent.
+    /// Makes the defaulting borrowers spend their entire loans.
     pub fn spend(&mut self, numbers: impl Iterator<Item = u64>) {
         let mut spent = Vec::new();
         for number in numbers.filter(|number| number % DEFAULTER_ONE_IN == 7) {
@@ -186,7 +187,7 @@ impl Bank {
         }
     }
 
-    /// Closes the days up to one; the number of loans on which anything changed.
+    /// Closes the days up to `through` and returns the number of loans that changed.
     pub fn close(&mut self, through: BusinessDate) -> u64 {
         let body = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
         let mut loans = 0;
@@ -203,8 +204,8 @@ impl Bank {
         }
     }
 
-    /// Lends to so many borrowers, the same number on each of thirty days, and lets the poor spend it. The business date
-    /// is then the first of April, and on each of its thirty days a thirtieth of the loans falls due.
+    /// Lends to `borrowers` borrowers, spread evenly over thirty days, and lets the defaulters spend the
+    /// money. The business date is then 1 April, and a thirtieth of the loans falls due on each day of April.
     pub fn lend_in_march(&mut self, borrowers: u64) {
         self.open(0..borrowers);
         for day in 0..30 {

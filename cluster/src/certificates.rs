@@ -1,11 +1,12 @@
-//! The authority's folder, on a machine where no node runs: issues the certificates of nodes and clients, and revokes them.
+//! The CA directory, kept on a machine that runs no node. It issues and revokes the certificates of nodes and
+//! clients.
 //!
 //! ```text
 //! authority.pem   what every node and client trusts
 //! authority.key   who has it can name nodes and clients
 //! revoked.pem     the list of revoked certificates, for every node
 //! ```
-//! Nodes read their files again when they change, so a certificate is renewed by putting another one in its place.
+//! Nodes reload their files when they change, so a certificate is renewed by replacing its file.
 
 use crate::config::Config;
 use fen_access::Principal;
@@ -18,27 +19,27 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 use thiserror::Error;
 
-/// A certificate that ends sooner is renewed when a local cluster starts.
+/// When a local cluster starts, it renews certificates that expire within this many days.
 const RENEW_DAYS: i64 = 30;
 
-/// The longest life of a person's or a program's certificate.
+/// The maximum validity of a user or service certificate, in days.
 const PRINCIPAL_DAYS_MAX: u16 = 825;
 
-/// Why nothing was issued or revoked.
+/// An error in issuing or revoking a certificate.
 #[derive(Debug, Error)]
 pub enum CertificateError {
     /// A file cannot be read or written.
     #[error("{path}: {source}")]
     File {
-        /// Which.
+        /// The path of the file.
         path: String,
-        /// The operating system's word.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// What the authority says.
+    /// An error from the CA.
     #[error(transparent)]
     Authority(#[from] NetError),
-    /// What was asked for cannot be done; the words say why.
+    /// The request is invalid, for the given reason.
     #[error("{0}")]
     Rejected(String),
 }
@@ -48,19 +49,20 @@ fn file_error(path: &Path) -> impl FnOnce(io::Error) -> CertificateError {
     move |source| CertificateError::File { path, source }
 }
 
-/// See the module.
+/// A CA stored in a directory. See the module documentation.
 pub struct CaDirectory {
     dir: PathBuf,
     authority: CertificateAuthority,
-    /// Whether it was drawn just now.
+    /// Whether the CA was just generated.
     pub is_new: bool,
 }
 
 impl CaDirectory {
-    /// The authority in a folder; where there is none a new one is drawn.
+    /// Opens the CA in a directory, generating a new one if there is none.
     ///
     /// # Errors
-    /// The folder cannot be read or written, or holds half of an authority.
+    /// Returns an error if the directory cannot be read or written, or holds only one of the CA's certificate
+    /// and key.
     pub fn open_or_create(dir: &Path) -> Result<Self, CertificateError> {
         let (certificate, key) = (dir.join("authority.pem"), dir.join("authority.key"));
         if certificate.exists() || key.exists() {
@@ -73,10 +75,10 @@ impl CaDirectory {
         Ok(Self { dir: dir.to_path_buf(), authority, is_new: true })
     }
 
-    /// The authority in a folder.
+    /// Opens the CA in a directory.
     ///
     /// # Errors
-    /// There is none, or it cannot be read.
+    /// Returns an error if the CA is missing or cannot be read.
     pub fn open(dir: &Path) -> Result<Self, CertificateError> {
         let read = |name: &str| {
             let path = dir.join(name);
@@ -86,10 +88,10 @@ impl CaDirectory {
         Ok(Self { dir: dir.to_path_buf(), authority, is_new: false })
     }
 
-    /// Writes a node's certificate, its key and what it trusts to the files that its configuration names.
+    /// Writes a node's certificate, key and trusted CA certificate to the files named in its configuration.
     ///
     /// # Errors
-    /// The configuration names no files, or they cannot be written.
+    /// Returns an error if the configuration names no files or they cannot be written.
     pub fn issue_node(&self, config: &Config, days: u16) -> Result<(), CertificateError> {
         let security = &config.security;
         let (Some(authority), Some(certificate), Some(key)) =
@@ -110,11 +112,11 @@ impl CaDirectory {
         Ok(())
     }
 
-    /// Writes `node-ID.pem`, `node-ID.key` and `authority.pem` to a folder, for nodes whose configuration is written elsewhere, as in
-    /// Kubernetes. `hosts` are further names by which clients reach it.
+    /// Writes `node-ID.pem`, `node-ID.key` and `authority.pem` to a directory, for nodes that are configured
+    /// externally, as in Kubernetes. `hosts` lists additional names that clients use to reach the node.
     ///
     /// # Errors
-    /// A name cannot stand in a certificate, or the folder cannot be written.
+    /// Returns an error if a name is not valid in a certificate or the directory cannot be written.
     pub fn issue_node_to(
         &self,
         node: u64,
@@ -134,10 +136,11 @@ impl CaDirectory {
         Ok(certificate)
     }
 
-    /// Writes `authority.pem`, `client.pem` and `client.key` to a folder, as every command takes them (`--certificates`).
+    /// Writes `authority.pem`, `client.pem` and `client.key` to a directory, in the layout that
+    /// `--certificates` expects.
     ///
     /// # Errors
-    /// The name cannot stand in a certificate, or the folder cannot be written.
+    /// Returns an error if the name is not valid in a certificate or the directory cannot be written.
     pub fn issue_client(&self, name: &str, dir: &Path, days: u16) -> Result<(), CertificateError> {
         let is_allowed = |character: char| character.is_ascii_alphanumeric() || character == '-';
         if name.is_empty() || name.len() > 60 || !name.chars().all(is_allowed) {
@@ -145,7 +148,7 @@ impl CaDirectory {
             return Err(CertificateError::Rejected(reason));
         }
         fs::create_dir_all(dir).map_err(file_error(dir))?;
-        // A name of its own kind: no client is taken for a node.
+        // Client names have their own suffix, so that a client cannot be mistaken for a node.
         let (text, key) = self.authority.issue_for(&[format!("{name}.client.fen")], days)?;
         for (name, text) in [("client.key", &key), ("client.pem", &text)] {
             let path = dir.join(name);
@@ -154,11 +157,12 @@ impl CaDirectory {
         self.write_trust_anchor(&dir.join("authority.pem"))
     }
 
-    /// Writes `authority.pem` and `client.pem` to a folder, for a person or a program; `client.key` too, where there is no signing
-    /// request and the key is drawn here.
+    /// Writes `authority.pem` and `client.pem` to a directory for a user or service. Without a signing
+    /// request, also generates a key and writes it to `client.key`.
     ///
     /// # Errors
-    /// The request cannot be read, a node is to get one, or the folder cannot be written.
+    /// Returns an error if the request cannot be parsed, the principal is a node, or the directory cannot be
+    /// written.
     pub fn issue_principal(
         &self,
         principal: &Principal,
@@ -186,18 +190,19 @@ impl CaDirectory {
         self.write_trust_anchor(&dir.join("authority.pem"))
     }
 
-    /// Puts a certificate on the list of revoked ones, and says where that is.
+    /// Adds a certificate to the certificate revocation list (CRL) and returns the path of the CRL.
     ///
     /// # Errors
-    /// The file is no certificate of this authority, or the list cannot be read or written.
+    /// Returns an error if the file is not a certificate of this CA, or the CRL cannot be read or written.
     pub fn revoke(&self, certificate: &Path) -> Result<PathBuf, CertificateError> {
         self.revoke_and_merge("", certificate)
     }
 
-    /// The same where a cluster goes by these lists: what they have of this authority goes on the new one, too.
+    /// Revokes a certificate and also carries over this CA's entries from `cluster_crls`, the CRLs that a
+    /// cluster currently uses.
     ///
     /// # Errors
-    /// As [`Self::revoke`].
+    /// Returns the same errors as [`Self::revoke`].
     pub fn revoke_and_merge(&self, cluster_crls: &str, certificate: &Path) -> Result<PathBuf, CertificateError> {
         let text = fs::read_to_string(certificate).map_err(file_error(certificate))?;
         let crl = self.authority.revoke(&format!("{}\n{cluster_crls}", self.read_crl()?), &text)?;
@@ -206,7 +211,7 @@ impl CaDirectory {
         Ok(path)
     }
 
-    /// The list of revoked certificates; empty while there are none.
+    /// Reads the CRL, which is empty if nothing has been revoked.
     fn read_crl(&self) -> Result<String, CertificateError> {
         let path = self.dir.join("revoked.pem");
         match fs::read_to_string(&path) {
@@ -216,21 +221,23 @@ impl CaDirectory {
     }
 
     fn write_trust_anchor(&self, path: &Path) -> Result<(), CertificateError> {
-        // Beside the authority's own file there is nothing to write; one with several authorities keeps them.
+        // Leave a file that already contains this CA unchanged: it may be the CA's own file, or list several
+        // CAs.
         let is_present =
             fs::read_to_string(path).is_ok_and(|text| text.contains(self.authority.certificate().trim()));
         if is_present { Ok(()) } else { write_private(path, self.authority.certificate()).map_err(file_error(path)) }
     }
 }
 
-/// The names in a node's certificate: as its peers and its clients know it, and where they reach it.
+/// Returns the names for a node's certificate: its identities for peers and clients, and its host names and
+/// addresses.
 fn node_certificate_names(config: &Config) -> Vec<String> {
     let mut names = vec![node_name(config.node_id()), NODES_NAME.to_owned()];
     let advertised = [&config.advertise.client, &config.advertise.peer].into_iter().flatten();
     let advertised =
         advertised.filter_map(|address| address.rsplit_once(':')).map(|(host, _)| host.to_owned());
     let listen_addresses = [config.client_address.ip(), config.peer_address.ip()];
-    // As people write the address of this machine.
+    // Users usually address the local machine by this name.
     let local = listen_addresses.iter().any(IpAddr::is_loopback).then(|| "localhost".to_owned());
     let listen_addresses = listen_addresses.iter().filter(|address| !address.is_unspecified()).map(IpAddr::to_string);
     for name in advertised.chain(listen_addresses).chain(local).chain(config.clients.hosts.iter().cloned()) {
@@ -242,7 +249,8 @@ fn node_certificate_names(config: &Config) -> Vec<String> {
     names
 }
 
-/// Renews what ends soon in a folder that holds authority, nodes and a client alike, as a cluster for trying out does.
+/// Renews soon-to-expire certificates in a directory that holds the CA, the nodes and a client together, as
+/// in a development cluster.
 pub(crate) fn renew_all(dir: &Path, nodes: &[Config]) -> Result<(), CertificateError> {
     let now = jiff::Timestamp::now().as_second();
     let expires_soon = |path: &Path| {
@@ -264,7 +272,7 @@ pub(crate) fn renew_all(dir: &Path, nodes: &[Config]) -> Result<(), CertificateE
     }
 }
 
-/// Writes a file that is its owner's alone, whole or not at all.
+/// Atomically writes a file that only its owner can access.
 pub(crate) fn write_private(path: &Path, text: &str) -> io::Result<()> {
     use std::os::unix::fs::OpenOptionsExt as _;
     let mut temp_path = path.as_os_str().to_owned();

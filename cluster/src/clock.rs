@@ -1,24 +1,25 @@
-//! The one place where a node reads the time of day.
+//! The only place where a node reads the wall clock.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// A clock that stamps proposals. It may jump: the books keep their own clock rising whatever this one says.
+/// The clock that timestamps proposals. It may jump; the ledger keeps its own clock monotonic regardless.
 pub trait ProposalClock: Send + Sync + 'static {
-    /// Nanoseconds since 1970.
+    /// Returns the time in nanoseconds since the Unix epoch.
     fn now(&self) -> u64;
 
-    /// Whether a leap forward is meant, as where a script sets the time. A machine's clock does not leap unless it was wrong.
+    /// Returns whether forward jumps are intentional, as when a script sets the time. A system clock jumps
+    /// only if it was wrong.
     fn may_jump(&self) -> bool {
         false
     }
 
-    /// The log time of an entry that is proposed now: see [`log_time`](crate::log_time).
+    /// Returns the log time for an entry proposed now; see [`log_time`](crate::log_time).
     fn next_log_time(&self) -> u64 {
         self.now()
     }
 }
 
-/// The machine's clock.
+/// The system clock.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct SystemClock;
 

@@ -1,14 +1,16 @@
-//! What a client's command touches, event by event: which operations, in which currency, of which product, how much. By it
-//! a gateway judges what comes in, and every replica what its shard's log has.
+//! Determines what each event of a client command affects: the operation, currency, product and amount. A
+//! gateway uses this to authorise incoming commands, and every replica to authorise those in its shard's log.
 //!
-//! **Invariant.** The matches have no wildcard: a new kind of event does not compile before it has its operation.
+//! **Invariant.** The matches have no wildcard, so a new kind of event does not compile until it is mapped to
+//! an operation.
 //!
-//! What a command leaves to the books, such as the currency of a loan or the amount of an event that is taken back, only a shard can look
-//! up ([`CommandFacts`]): a gateway lets it pass, and the shard's log decides.
+//! Some details are determined by the ledger, such as the currency of a loan or the amount of a reversed
+//! event, and only a shard can look them up ([`CommandFacts`]). The gateway lets such a command through, and
+//! the decision is made when the shard applies its log.
 //!
-//! **What counts as moved.** Everything that a person has moved of others' money or of the bank's: payments, reservations, what is posted of
-//! one, whoever made it, opening balances, repayments, loans, and what is taken back. A linked chain counts as one. Before
-//! [`Behaviour::FIFTH`] a shard's log goes by fewer rules.
+//! **Amounts that count towards limits.** All customer or bank money that a user moves: payments,
+//! reservations, posts of reservations made by any user, opening balances, repayments, loans and reversals. A
+//! linked chain counts as one amount. Before [`Behaviour::FIFTH`], a shard's log applies fewer rules.
 
 mod agreements;
 
@@ -32,83 +34,88 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, Immutable, KnownLayout};
 
-/// What ends a reservation.
+/// The flags that post or void a reservation.
 const POST_OR_VOID: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
-/// A currency and a product; zero where it is not known.
+/// A ledger code and a product id, each zero if unknown.
 pub(crate) type LedgerAndProduct = (u32, ProductId);
 
-/// Records wherever they lie; what is cut off is refused elsewhere.
+/// Iterates over packed records of any alignment. A truncated record is ignored here and rejected by other
+/// validation.
 pub(crate) fn records<R: FromBytes + KnownLayout + Immutable>(bytes: &[u8]) -> impl Iterator<Item = R> {
     bytes.chunks_exact(size_of::<R>()).filter_map(|bytes| R::read_from_bytes(bytes).ok())
 }
 
-/// What only the books know of what a command names. A gateway knows little of it.
+/// Details of a command's subjects that only the ledger knows. A gateway knows few of them.
 pub(crate) trait CommandFacts {
-    /// Of which currency and product a loan event is: what it names, or its loan has.
+    /// Returns the currency and product of a loan event, from the event itself or from its loan.
     fn loan_ledger_and_product(&self, order: &LoanOrder, product_id: ProductId) -> LedgerAndProduct;
 
-    /// What a loan event moves that leaves the amount to the books.
+    /// Returns the amount of a loan event whose amount the ledger determines.
     fn moved_by(&self, _order: &LoanOrder) -> Amount {
         Amount::ZERO
     }
 
-    /// The currency of an account.
+    /// Returns the currency of an account.
     fn ledger_of(&self, _account: AccountId) -> LedgerCode {
         LedgerCode::default()
     }
 
-    /// An open reservation: its currency, and how much it keeps.
+    /// Returns the currency and amount of an open reservation.
     fn reservation(&self, _pending: TransferId) -> (LedgerCode, Amount) {
         (LedgerCode::default(), Amount::ZERO)
     }
 
-    /// What all that were made in one chain with it keep together, in each currency.
+    /// Returns the total per currency of all reservations created in the same chain as `pending`.
     fn reserved_with(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
         vec![self.reservation(pending)]
     }
 
-    /// The currencies of the limits that a customer has and is to have, where they are to change.
+    /// Returns the currencies of a customer's current and new limits, if the limits would change.
     fn limits_changed(&self, _account: AccountId, _record: &CustomerRecord) -> Vec<LedgerCode> {
         Vec::new()
     }
 
-    /// Whether a customer may do more by this record than before, and not by a teller's own limits.
+    /// Returns whether the record relaxes the customer's restrictions, other than through limits that a
+    /// teller may set.
     fn relaxes_restrictions(&self, _account: AccountId, _record: &CustomerRecord) -> bool {
         false
     }
 
-    /// What a person has moved today.
+    /// Returns the amount that a user has moved today.
     fn moved_today(&self, _principal: &Principal, _ledger: u32, _kind: SumKind) -> u128 {
         0
     }
 }
 
-/// What one event moves: its currency, the sum that it counts to, how much.
+/// The amount that one event moves: its currency, the daily total that it counts towards, and the amount.
 pub(crate) type MovedAmount = (u32, SumKind, u128);
 
-/// Whether an account may be overdrawn without end.
+/// Returns whether an account can be overdrawn without limit.
 fn has_no_limit(account: &Account) -> bool {
     !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
 }
 
-/// What a transfer moves.
+/// The amount that a transfer moves.
 struct MovedByTransfer {
     ledger: LedgerCode,
     amount: u128,
     kind: SumKind,
-    /// What is posted of a reservation that only a shard knows, that one counts.
+    /// Whether the amount counts towards the daily total here. A post of a reservation that only its shard
+    /// knows is counted by that shard.
     is_counted: bool,
-    /// It posts what the same command has reserved, and is one payment with it.
+    /// Whether the transfer posts a reservation of the same command, which was already authorised as the same
+    /// payment.
     is_already_authorised: bool,
 }
 
-/// Reservations that earlier events of a command make: no book knows them yet.
+/// Reservations created by earlier events of the same command, which are not yet in any book.
 #[derive(Default)]
 struct EarlierReservations(BTreeMap<TransferId, (LedgerCode, Amount)>);
 
 impl EarlierReservations {
-    /// What the next transfer moves: of a reservation that it posts as much as it says, or all; what is released stays where it is.
+    /// Returns the amount that the next transfer moves. A post moves its specified amount or the entire
+    /// reservation; a void moves nothing.
     fn moved_by(&mut self, transfer: &Transfer, facts: &dyn CommandFacts) -> MovedByTransfer {
         if !transfer.flags.intersects(POST_OR_VOID) {
             let reserves = transfer.flags.contains(TransferFlags::PENDING);
@@ -138,7 +145,7 @@ impl EarlierReservations {
     }
 }
 
-/// The reservations that packed records post.
+/// Returns the ids of the reservations that packed records post.
 pub(crate) fn posted_by_records(record_kind: u16, bytes: &[u8]) -> BTreeSet<TransferId> {
     let posts = |flags: TransferFlags| flags.contains(TransferFlags::POST_PENDING_TRANSFER);
     match record_kind {
@@ -154,12 +161,13 @@ pub(crate) fn posted_by_records(record_kind: u16, bytes: &[u8]) -> BTreeSet<Tran
     }
 }
 
-/// The same under the first rules: what ends a reservation moved nothing.
+/// Returns a transfer's amount under the original rules, in which posting or voiding a reservation moves
+/// nothing.
 fn legacy_transfer_amount(transfer: &Transfer) -> u128 {
     if transfer.flags.intersects(POST_OR_VOID) { 0 } else { transfer.amount.get() }
 }
 
-/// What the end of a chain of reservations moves, by its members.
+/// Returns the amounts moved by posting or voiding a chain of reservations, per member.
 fn moved_by_end(end: &ChainEnd, facts: &dyn CommandFacts) -> Vec<MovedByTransfer> {
     let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
     let moved = |(ledger, amount): (LedgerCode, Amount)| {
@@ -173,7 +181,7 @@ fn opening_balance(opening: &AccountOpening) -> u128 {
     opening.opening_debit.get().max(opening.opening_credit.get())
 }
 
-/// What a loan event is, and what it names of a product and an amount.
+/// Returns the operation of a loan event, and the product and amount that it specifies.
 pub(crate) fn classify_loan_event(event: &LoanAction) -> (Operation, ProductId, Amount) {
     use Operation as Op;
     let from_opening = |operation, opening: &Opening| (operation, opening.product_id, opening.amount);
@@ -195,7 +203,7 @@ pub(crate) fn classify_loan_event(event: &LoanAction) -> (Operation, ProductId, 
     }
 }
 
-/// The operation that packed records of a kind are.
+/// Returns the operation for a kind of packed records.
 pub(crate) fn records_operation(record_kind: u16) -> Operation {
     match record_kind {
         kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => Operation::CreateAccounts,
@@ -205,21 +213,22 @@ pub(crate) fn records_operation(record_kind: u16) -> Operation {
     }
 }
 
-/// Who makes the files of standing instructions.
+/// The initiator and submitter of standing instruction files.
 const STANDING_INITIATOR: &str = "standing instructions";
 
-/// Whether a file is a day's standing instructions.
+/// Returns whether a file holds one day's standing instructions.
 pub(crate) fn is_standing(file: &BatchFile) -> bool {
     file.initiator == STANDING_INITIATOR && file.submitted_by == STANDING_INITIATOR
 }
 
-/// Whether somebody may not submit so much alone: by itself, or with what else is of its day.
+/// Returns whether submitting the amount requires maker-checker approval, on its own or together with the
+/// day's total.
 pub(crate) fn needs_approval(powers: &EffectivePermissions, ledger: LedgerCode, amount: u128, day_total: u128) -> bool {
     let touched = EventAttributes { ledger: ledger.get(), amount, daily_total: day_total, ..EventAttributes::default() };
     matches!(powers.covers(Permission::SubmitFiles, &touched), Coverage::AboveLimit(_) | Coverage::AboveDailyLimit(_))
 }
 
-/// What an order to the registry of payment files is.
+/// Returns the operation for a command to the payment file registry.
 pub(crate) fn file_operation(order: &BatchOrder) -> Operation {
     match order {
         BatchOrder::Enter(file) if is_standing(file) => Operation::EnterStanding,
@@ -227,36 +236,36 @@ pub(crate) fn file_operation(order: &BatchOrder) -> Operation {
         BatchOrder::Release { .. } => Operation::ReleaseFile,
         BatchOrder::Cancel { .. } => Operation::CancelFile,
         BatchOrder::Report { .. } | BatchOrder::Decide { .. } => Operation::ReportFile,
-        // The file of a day that has begun is entered next, by the same program.
+        // After beginning a day, the same program registers that day's file.
         BatchOrder::Begin { .. } => Operation::EnterStanding,
         BatchOrder::Instruct(_) | BatchOrder::Withdraw { .. } => Operation::Instruct,
     }
 }
 
-/// Judges commands for one person, by the grants at a place of a log, or as a gateway has them.
+/// Authorises commands for one principal, using the grants at a log position or a gateway's current copy.
 #[derive(Clone, Copy)]
 pub(crate) struct CommandAuthoriser<'a> {
     pub(crate) holders: &'a PermissionTable,
     pub(crate) principal: Option<&'a Principal>,
     pub(crate) approval: ApprovalRole,
     pub(crate) facts: &'a dyn CommandFacts,
-    /// By which rules.
+    /// The behaviour version that selects the rules.
     pub(crate) behaviour: Behaviour,
 }
 
-/// What events move, added up on the way.
+/// Running totals of the amounts that events move.
 struct MovedSums<'a> {
     facts: &'a dyn CommandFacts,
-    /// Whose day is held against a sum.
+    /// The principal whose daily totals are checked against a limit.
     principal: Option<&'a Principal>,
     kind: SumKind,
     chain: Vec<(u32, u128)>,
     day: Vec<(u32, u128)>,
-    /// What the person has reserved today and not posted.
+    /// The amounts that the principal has reserved today and not yet posted.
     reserved: Vec<(u32, u128)>,
 }
 
-/// The sum of a ledger with this amount.
+/// Adds `amount` to a ledger's total and returns the new total.
 fn add_to(sums: &mut Vec<(u32, u128)>, ledger: u32, amount: u128, initial: impl FnOnce() -> u128) -> u128 {
     if let Some((_, sum)) = sums.iter_mut().find(|(entry_ledger, _)| *entry_ledger == ledger) {
         *sum = sum.saturating_add(amount);
@@ -268,7 +277,7 @@ fn add_to(sums: &mut Vec<(u32, u128)>, ledger: u32, amount: u128, initial: impl 
 }
 
 impl MovedSums<'_> {
-    /// Adds what a transfer moves.
+    /// Adds the amount that a transfer moves.
     fn add_moved(&mut self, moved: &MovedByTransfer, is_linked: bool) -> EventAttributes {
         let (ledger, facts) = (moved.ledger.get(), self.facts);
         let amount = if moved.is_already_authorised { 0 } else { moved.amount };
@@ -291,7 +300,7 @@ impl MovedSums<'_> {
         self.add_counting(ledger, (amount, amount), is_linked)
     }
 
-    /// Adds an amount, of which so much counts to the sum of the day.
+    /// Adds `amount`, of which `counted` goes towards the daily total.
     fn add_counting(&mut self, ledger: u32, (amount, counted): (u128, u128), is_linked: bool) -> EventAttributes {
         let (facts, kind) = (self.facts, self.kind);
         let chain_total = if amount == 0 { 0 } else { add_to(&mut self.chain, ledger, amount, || 0) };
@@ -321,7 +330,7 @@ impl<'a> CommandAuthoriser<'a> {
         MovedSums { facts: self.facts, principal, kind, chain: Vec::new(), day: Vec::new(), reserved: Vec::new() }
     }
 
-    /// Whether somebody may have all these records entered. What is no other kind is transfers.
+    /// Checks that the principal may submit all these records. Any other kind is treated as transfers.
     pub(crate) fn check_records(&self, record_kind: u16, bytes: &[u8]) -> Result<(), Rejection> {
         let operation = records_operation(record_kind);
         match record_kind {
@@ -361,7 +370,7 @@ impl<'a> CommandAuthoriser<'a> {
         }
     }
 
-    /// Whether somebody may set these limits, if there are any.
+    /// Checks that the principal may set these limits, if there are any.
     fn check_limits(&self, limits: impl Iterator<Item = EventAttributes>) -> Result<(), Rejection> {
         let mut limits = limits.peekable();
         if limits.peek().is_none() { Ok(()) } else { self.admit(Operation::SetLimits, limits) }
@@ -382,7 +391,7 @@ impl<'a> CommandAuthoriser<'a> {
         }
         self.admit(Operation::CreateAccounts, check_openings().map(|opening| touched_by(&opening, 0)))?;
         if check_openings().any(|opening| opening.has_balance()) {
-            // An opening balance is a payment from the account on its other side.
+            // An opening balance counts as a payment from its contra account.
             let mut sums = self.sums(SumKind::Paid);
             let paid = check_openings().map(|opening| {
                 let is_linked = opening.account.flags.contains(AccountFlags::LINKED);
@@ -411,7 +420,7 @@ impl<'a> CommandAuthoriser<'a> {
         self.admit(operation, records::<Transfer>(bytes).map(touched))
     }
 
-    /// Whether somebody may have all these loan events entered.
+    /// Checks that the principal may submit all these loan events.
     pub(crate) fn check_loan_events(&self, check_loan_events: &[LoanOrder]) -> Result<(), Rejection> {
         if !self.uses_current_rules() {
             return self.check_loan_events_legacy(check_loan_events);
@@ -420,7 +429,7 @@ impl<'a> CommandAuthoriser<'a> {
         combine_results(check_loan_events.iter().map(|order| {
             let (operation, product_id, _) = classify_loan_event(&order.act);
             let sums = if SumKind::of(operation) == SumKind::Lent { &mut lent } else { &mut paid };
-            // Asked only where a scope is to be held against it.
+            // Evaluated lazily, only if there is a scope to check.
             let touched = std::iter::once_with(|| {
                 let (ledger, check_product) = self.facts.loan_ledger_and_product(order, product_id);
                 EventAttributes { product: check_product, ..sums.add(ledger, amount_of_order(order, self.facts).get(), false) }
@@ -429,7 +438,7 @@ impl<'a> CommandAuthoriser<'a> {
         }))
     }
 
-    /// Repayments and what is taken back counted as nothing.
+    /// Applies the original rules, in which repayments and reversals count as zero.
     fn check_loan_events_legacy(&self, check_loan_events: &[LoanOrder]) -> Result<(), Rejection> {
         combine_results(check_loan_events.iter().map(|order| {
             let (operation, product_id, amount) = classify_loan_event(&order.act);
@@ -448,7 +457,7 @@ impl<'a> CommandAuthoriser<'a> {
         }))
     }
 
-    /// Whether somebody may have all this agreed on accounts.
+    /// Checks that the principal may submit all these account agreements.
     pub(crate) fn check_agreements(&self, check_loan_events: &[AgreementOrder]) -> Result<(), Rejection> {
         let mut sums = (self.sums(SumKind::Paid), self.sums(SumKind::Lent));
         combine_results(check_loan_events.iter().map(|order| {
@@ -470,7 +479,7 @@ impl<'a> CommandAuthoriser<'a> {
             let touched = sums.add(ledger, immediate_amount(&order.act), false);
             self.admit(operation, std::iter::once(touched))?;
             if let AgreementAction::SetCustomer(record) = &order.act {
-                // A customer's state is his in every currency; his limits are of one.
+                // A customer's status applies to all currencies, but each limit applies to one.
                 let limits = self.facts.limits_changed(order.account_id, record).into_iter();
                 let limits = limits.map(|ledger| EventAttributes { ledger: ledger.get(), ..EventAttributes::default() });
                 self.admit(operation, limits)?;
@@ -486,32 +495,33 @@ impl<'a> CommandAuthoriser<'a> {
         }))
     }
 
-    /// Whether somebody may put a version of a product in force.
+    /// Checks that the principal may activate a product version.
     pub(crate) fn check_product(&self, check_product: &Product) -> Result<(), Rejection> {
         let touched = EventAttributes { ledger: check_product.ledger.get(), product: check_product.id, ..EventAttributes::default() };
         self.admit(Operation::PutProduct, std::iter::once(touched))
     }
 }
 
-/// What only the books know of a loan event, as a shard tells it to a gateway: numbers that may be large stand as text.
+/// The details of a loan event that only the ledger knows, as a shard reports them to a gateway. Numbers that
+/// can be large are encoded as strings.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct OrderDetails {
-    /// Zero where this shard does not have the loan.
+    /// Zero if this shard does not hold the loan.
     pub(crate) ledger: u32,
     pub(crate) product: String,
     pub(crate) amount: String,
 }
 
-/// What an open reservation keeps, as a shard tells it to a gateway: each amount with its currency.
+/// The amounts held by an open reservation, each with its currency, as a shard reports them to a gateway.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct ReservationDetails {
     alone: (u32, String),
-    /// With all that were made in one chain with it.
+    /// The totals of all reservations created in the same chain.
     in_chain: Vec<(u32, String)>,
 }
 
 impl ReservationDetails {
-    /// Of one that is open in some books.
+    /// Looks up a reservation, or returns `None` if it is not open in this ledger.
     pub(crate) fn of(pending: TransferId, facts: &dyn CommandFacts) -> Option<Self> {
         let to_wire = |(ledger, amount): (LedgerCode, Amount)| (ledger.get(), amount.to_string());
         let alone =
@@ -533,7 +543,7 @@ impl ReservationDetails {
     }
 }
 
-/// What a loan event moves: what it names, or what the books find where it leaves that to them.
+/// Returns the amount of a loan event: the one that it specifies, or else the one that the ledger determines.
 pub(crate) fn amount_of_order(order: &LoanOrder, facts: &dyn CommandFacts) -> Amount {
     match order.act.amount() {
         Some(amount) if amount != DUE => amount,
@@ -544,7 +554,8 @@ pub(crate) fn amount_of_order(order: &LoanOrder, facts: &dyn CommandFacts) -> Am
     }
 }
 
-/// What each event of packed records moves, in their order; of chains that end, [`moved_by_ends`] tells.
+/// Returns the amount that each packed record moves, in order. For chain posts and voids, see
+/// [`moved_by_ends`].
 pub(crate) fn moved_by_records(record_kind: u16, bytes: &[u8], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
     match record_kind {
         kind::OPEN_ACCOUNTS => {
@@ -565,7 +576,8 @@ pub(crate) fn moved_by_records(record_kind: u16, bytes: &[u8], facts: &dyn Comma
     }
 }
 
-/// What ends of chains move, each with its place among them: a chain may have several currencies.
+/// Returns the amounts that chain posts and voids move, each with its record index, because a chain can span
+/// several currencies.
 pub(crate) fn moved_by_ends(bytes: &[u8], facts: &dyn CommandFacts) -> Vec<(usize, MovedAmount)> {
     let ends = records::<ChainEnd>(bytes).enumerate();
     let moved = ends.flat_map(|(index, end)| {
@@ -575,7 +587,7 @@ pub(crate) fn moved_by_ends(bytes: &[u8], facts: &dyn CommandFacts) -> Vec<(usiz
     moved.collect()
 }
 
-/// The same of loan events.
+/// Returns the amount that each loan event moves.
 pub(crate) fn moved_by_orders(orders: &[LoanOrder], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
     let moved = |order: &LoanOrder| {
         let (operation, product_id, _) = classify_loan_event(&order.act);
@@ -585,7 +597,7 @@ pub(crate) fn moved_by_orders(orders: &[LoanOrder], facts: &dyn CommandFacts) ->
     orders.iter().map(moved).collect()
 }
 
-/// The same of what is agreed on accounts.
+/// Returns the amount that each account agreement moves.
 pub(crate) fn moved_by_agreements(orders: &[AgreementOrder], facts: &dyn CommandFacts) -> Vec<MovedAmount> {
     let moved = |order: &AgreementOrder| {
         let kind = SumKind::of(agreement_operation(&order.act));

@@ -1,4 +1,4 @@
-//! A node's configuration: one TOML file. A key that is not known is refused by name.
+//! A node's configuration, read from one TOML file. Unknown keys are rejected, and the error names them.
 //!
 //! ```toml
 //! cluster = "5f0c..."                  # 32 hex digits, the same on all nodes, drawn once
@@ -66,10 +66,10 @@ use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-/// The longest request, in MiB: as long as a line of `fen exec`.
+/// Maximum request size, in MiB. Equal to the maximum line length of `fen exec`.
 pub(crate) const REQUEST_MB_MAX: usize = 16;
 
-/// See the module.
+/// A node's configuration. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
@@ -77,46 +77,47 @@ pub struct Config {
     pub cluster: String,
     /// The node's id.
     pub node: u64,
-    /// The folder with all it keeps.
+    /// The data directory.
     pub data: PathBuf,
-    /// Listens for peers here.
+    /// The listen address for peers.
     pub peer_address: SocketAddr,
-    /// Listens for clients here.
+    /// The listen address for clients.
     pub client_address: SocketAddr,
-    /// Shows figures and health here, in plaintext; on loopback only. They are shown to clients in any case.
+    /// The listen address for plaintext metrics and health endpoints. Loopback only. These endpoints are
+    /// always also served on the client address.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watch_address: Option<SocketAddr>,
-    /// How connections are protected.
+    /// Connection security settings.
     pub security: SecurityConfig,
-    /// How much it may hold.
+    /// Memory and disk limits.
     #[serde(default)]
     pub limits: Limits,
-    /// How fast it reacts.
+    /// Heartbeat and election timing.
     #[serde(default)]
     pub tempo: TimingConfig,
-    /// Where others reach it.
+    /// The addresses at which others reach this node.
     #[serde(default, skip_serializing_if = "is_default")]
     pub advertise: AdvertiseConfig,
-    /// What clients may take of it.
+    /// Resource limits for clients.
     #[serde(default, skip_serializing_if = "is_default")]
     pub clients: ClientLimits,
-    /// Where its logs are archived, if they are.
+    /// The log archive, if enabled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveConfig>,
-    /// How much of its audit trail it keeps.
+    /// Audit trail retention.
     #[serde(default, skip_serializing_if = "is_default")]
     pub audit: AuditConfig,
 }
 
-/// The audit trail of a node; the oldest lines go first.
+/// Retention of a node's audit trail. The oldest lines are deleted first.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
 pub struct AuditConfig {
-    /// So much of it is kept, without its indexes.
+    /// The size to retain, excluding indexes.
     pub kept_gb: u64,
 }
 
-/// The most that [`AuditConfig::kept_gb`] can be: some billions of lines.
+/// Maximum value of [`AuditConfig::kept_gb`], enough for several billion lines.
 const AUDIT_GB_MAX: u64 = 1_024;
 
 impl Default for AuditConfig {
@@ -126,7 +127,7 @@ impl Default for AuditConfig {
 }
 
 impl AuditConfig {
-    /// In files of one length.
+    /// Expresses the retention as a number of equally sized files.
     pub(crate) fn limits(&self) -> AuditFileLimits {
         let file_bytes = AuditFileLimits::default().file_bytes;
         let files = usize::try_from((self.kept_gb << 30) / file_bytes).unwrap_or(usize::MAX);
@@ -134,21 +135,22 @@ impl AuditConfig {
     }
 }
 
-/// What is left out of a file that is written, so that an earlier release reads it, too.
+/// Returns whether a value is the default. Defaults are omitted when writing a file, so that earlier releases
+/// can read it.
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
 
-/// The log archive.
+/// Log archive settings.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct ArchiveConfig {
-    /// A folder that all nodes share; it is never created.
+    /// A directory shared by all nodes. It is never created automatically.
     pub directory: PathBuf,
-    /// A file at least so often while something happens.
+    /// The maximum interval between archive files while there is activity.
     #[serde(default = "every_seconds")]
     pub every_seconds: u64,
-    /// Log of each shard that is kept while it cannot be archived.
+    /// The amount of log that each shard retains while it cannot be archived.
     #[serde(default = "log_mb_max")]
     pub log_mb_max: u64,
 }
@@ -162,48 +164,49 @@ fn log_mb_max() -> u64 {
 }
 
 impl ArchiveConfig {
-    /// In this folder, with everything else as it is without being said.
+    /// Creates a configuration for this directory, with defaults for everything else.
     pub fn at(directory: &Path) -> Self {
         let directory = directory.to_owned();
         Self { directory, every_seconds: every_seconds(), log_mb_max: log_mb_max() }
     }
 }
 
-/// Certificates, or none.
+/// TLS certificates, or plaintext.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct SecurityConfig {
-    /// No protection; on loopback only.
+    /// Disables TLS. Loopback only.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub plaintext: bool,
-    /// The cluster's authority, PEM.
+    /// The cluster's CA certificate, PEM.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub authority: Option<PathBuf>,
     /// This node's certificate, PEM.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub certificate: Option<PathBuf>,
-    /// And its key, PEM.
+    /// This node's private key, PEM.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub key: Option<PathBuf>,
-    /// Lists of revoked certificates, PEM.
+    /// Certificate revocation lists, PEM.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revoked: Option<PathBuf>,
-    /// Whose bearer tokens say who asks, beside certificates.
+    /// The issuer whose bearer tokens authenticate callers, in addition to certificates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tokens: Option<TokensConfig>,
 }
 
-/// How much a node may hold.
+/// A node's memory and disk limits.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
 pub struct Limits {
-    /// Tail log entries in memory, for each shard.
+    /// The size of the in-memory cache of recent log entries, per shard.
     pub cache_mb: usize,
-    /// Log after which a checkpoint is due.
+    /// The amount of log after which a checkpoint is due.
     pub replay_mb: u64,
-    /// The size of the log's files.
+    /// The size of a log segment file.
     pub segment_mb: u64,
-    /// Entries kept behind a checkpoint, for members that are a little late; others get the checkpoint.
+    /// The number of entries retained behind a checkpoint for slightly lagging replicas. Replicas further
+    /// behind receive the checkpoint.
     pub kept_entries: u64,
 }
 
@@ -213,15 +216,15 @@ impl Default for Limits {
     }
 }
 
-/// See [`Tempo`].
+/// See [`RaftTiming`].
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
 pub struct TimingConfig {
-    /// Between two heartbeats.
+    /// The heartbeat interval.
     pub heartbeat_ms: u64,
-    /// The shortest silence after which a follower stands for election.
+    /// The minimum election timeout.
     pub election_ms_min: u64,
-    /// The longest.
+    /// The maximum election timeout.
     pub election_ms_max: u64,
 }
 
@@ -232,31 +235,33 @@ impl Default for TimingConfig {
     }
 }
 
-/// Where others reach a node that listens elsewhere: behind a name, a published port, on all its addresses.
+/// The addresses at which others reach a node, if they differ from its listen addresses: a DNS name, a
+/// published port, or a wildcard bind.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
 pub struct AdvertiseConfig {
-    /// Its peers, host and port.
+    /// The host and port for peers.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peer: Option<String>,
-    /// Clients, host and port.
+    /// The host and port for clients.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<String>,
 }
 
-/// How much may come from one address of clients. What is more is refused, and the client asks again.
+/// Limits per client address. Anything in excess is rejected, and the client retries.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
 pub struct ClientLimits {
-    /// Connections at once.
+    /// The maximum number of concurrent connections.
     pub connections_max: usize,
-    /// Bytes of requests that have not come whole, in MiB.
+    /// The maximum total size of partially received requests, in MiB.
     pub unfinished_mb: usize,
-    /// How long a request may take to come whole.
+    /// The timeout for receiving a complete request.
     pub request_seconds: u64,
-    /// Further names of this node: browsers may call it only by a name that it has.
+    /// Additional host names of this node. Browsers may address it only by one of its names.
     pub hosts: Vec<String>,
-    /// Serves the console here, too, in plaintext, to who logs in by a link or a token; on loopback only.
+    /// An additional plaintext address for the console, for users who log in with a link or a token. Loopback
+    /// only.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub console_address: Option<SocketAddr>,
 }
@@ -273,10 +278,10 @@ impl Default for ClientLimits {
     }
 }
 
-/// A node as its configuration describes it to the others: under the addresses at which they reach it.
+/// Reads a configuration file and returns the node's entry, with the addresses at which others reach it.
 ///
 /// # Errors
-/// The file cannot be read, or what is wrong with it.
+/// Returns an error if the file cannot be read or is invalid.
 pub fn entry_of(file: &Path) -> Result<wire::Node, NodeError> {
     let config_error = |reason: String| NodeError::Config { file: file.display().to_string(), reason };
     Config::read(file)?.entry().map_err(config_error)
@@ -287,19 +292,19 @@ fn has_port(address: &str) -> bool {
     port.is_some_and(|(_, port)| port.parse::<u16>().is_ok_and(|port| port != 0))
 }
 
-/// The PEM texts of a node.
+/// A node's PEM-encoded credentials.
 #[derive(Clone, Debug)]
 pub struct Certificates {
-    /// The cluster's authority.
+    /// The cluster's CA certificate.
     pub authority: String,
-    /// The node's own.
+    /// The node's certificate.
     pub certificate: String,
-    /// And its key.
+    /// The node's private key.
     pub key: String,
 }
 
 impl Config {
-    /// Which parts of another configuration count from a node's next start only.
+    /// Returns the sections that differ in another configuration and take effect only after a restart.
     pub(crate) fn changes_requiring_restart(&self, other: &Self) -> Vec<&'static str> {
         let identity = |config: &Self| (config.cluster.clone(), config.node, config.data.clone());
         let addresses = |config: &Self| {
@@ -319,7 +324,7 @@ impl Config {
         sections.into_iter().filter(|(_, differs)| *differs).map(|(name, _)| name).collect()
     }
 
-    /// Reads a file; paths in it become relative to its folder.
+    /// Reads a configuration file. Relative paths are resolved against the file's directory.
     pub fn read(file: &Path) -> Result<Self, NodeError> {
         let config_error = |reason: String| NodeError::Config { file: file.display().to_string(), reason };
         let text = read_document_file(file).map_err(|error| config_error(error.to_string()))?;
@@ -399,10 +404,11 @@ impl Config {
         Ok(())
     }
 
-    /// The node as others know it: under the addresses at which they reach it.
+    /// Returns the node's entry, with the addresses at which others reach it.
     ///
     /// # Errors
-    /// It listens on all addresses of its machine, and says of none that it is reached there.
+    /// Returns an error if the node listens on a wildcard address and has no corresponding advertised
+    /// address.
     pub fn entry(&self) -> Result<wire::Node, String> {
         let reachable_address = |advertised: &Option<String>, listen_address: SocketAddr, key: &str| match advertised {
             Some(address) => Ok(address.clone()),
@@ -418,25 +424,26 @@ impl Config {
         })
     }
 
-    /// The cluster's id.
+    /// Parses the cluster id.
     pub fn cluster_id(&self) -> Result<ClusterId, String> {
         let id =
             u128::from_str_radix(&self.cluster, 16).ok().filter(|id| *id != 0 && self.cluster.len() <= 32);
         id.map(ClusterId).ok_or_else(|| "cluster: up to 32 hex digits, not all zero".to_owned())
     }
 
-    /// The node's id.
+    /// Returns the node id.
     pub fn node_id(&self) -> NodeId {
         NodeId(self.node)
     }
 
-    /// How fast it reacts.
+    /// Returns the heartbeat and election timing.
     pub fn tempo(&self) -> RaftTiming {
         let TimingConfig { heartbeat_ms, election_ms_min, election_ms_max } = self.tempo;
         RaftTiming { heartbeat_ms, election_ms_min, election_ms_max }
     }
 
-    /// What the node shows and whom it trusts, as the files say now; nothing where it speaks plaintext.
+    /// Reads the node's current credentials and trust settings from their files. Returns `None` in plaintext
+    /// mode.
     pub(crate) fn pem(&self) -> Result<Option<Pem>, NodeError> {
         let Some(Certificates { authority, certificate, key }) = self.certificates()? else {
             return Ok(None);
@@ -445,7 +452,7 @@ impl Config {
         Ok(Some(Pem { authority, certificate, key, revoked }))
     }
 
-    /// The certificates' texts, where there are any.
+    /// Reads the certificate and key files, if they are configured.
     pub fn certificates(&self) -> Result<Option<Certificates>, NodeError> {
         let security = &self.security;
         let (Some(authority), Some(certificate), Some(key)) =
@@ -469,7 +476,7 @@ fn read_pem(path: &Path) -> Result<String, NodeError> {
     std::fs::read_to_string(path).map_err(config_error)
 }
 
-/// What is wrong with a file, with the nearest right key where one is misspelt.
+/// Formats a parse error, suggesting the closest valid key if one is misspelt.
 fn with_suggestion(message: &str) -> String {
     let message = message.trim_end();
     let quoted = |text: &str| text.split('`').skip(1).step_by(2).map(str::to_owned).collect::<Vec<_>>();
@@ -485,7 +492,7 @@ fn with_suggestion(message: &str) -> String {
     }
 }
 
-/// How many letters have to be changed, left out or put in to make one word of the other.
+/// Returns the Levenshtein distance between two words.
 fn edit_distance(source: &str, other: &str) -> usize {
     let other: Vec<char> = other.chars().collect();
     let mut row: Vec<usize> = (0..=other.len()).collect();
@@ -502,7 +509,7 @@ fn edit_distance(source: &str, other: &str) -> usize {
 }
 
 impl Certificates {
-    /// For a client on this machine that uses the node's own certificate.
+    /// Returns the TLS settings for a local client that uses the node's own certificate.
     pub fn client_security(&self) -> ClientSecurity {
         ClientSecurity {
             authority: self.authority.clone(),

@@ -1,12 +1,13 @@
-//! Group 0: who holds what, and what shall become of it. Nodes, shards and their members, which slot lies on which
-//! shard, the products, the days that are closed, and beside them the registry of payment files.
+//! The cluster directory (group 0): the cluster's current and desired layout. It holds the nodes, the shards
+//! and their replicas, the assignment of slots to shards, the products and the closed days. The payment file
+//! registry is stored alongside it.
 //!
-//! It is small, and changes seldom; every node holds all of it. Its commands and its snapshot are JSON with a version,
-//! so that a person can read them and an older node can refuse what it does not know.
+//! It is small and rarely changes, and every node has a full copy. Its commands and snapshot are versioned
+//! JSON, so that operators can read them and an older node can reject what it does not support.
 //!
-//! **The plan.** An operator changes only what is *wanted*: which nodes shall be a group's voters. The node that leads
-//! this group compares what is wanted with what is, and takes the next step (see `reconciler`). So
-//! there is nothing to resume: the next leader compares again.
+//! **Reconciliation.** An operator changes only the *desired* state: which nodes should be a group's voters.
+//! The leader of this group compares the desired state with the actual state and takes the next step (see
+//! `reconciler`). There is no progress to resume after a failover: the next leader simply compares again.
 
 pub mod batch_split;
 mod change;
@@ -39,157 +40,161 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
 const VERSION: u32 = 1;
-/// Shards of one cluster, at most.
+/// Maximum number of shards in a cluster.
 pub const SHARDS_MAX: u32 = 256;
-/// Members of one shard's group, where there are so many nodes and the founders wanted no others.
+/// Default number of replicas per shard, if the cluster has enough nodes.
 pub const DEFAULT_REPLICAS: usize = 3;
-/// Members of one shard's group that can be wanted: an even number outlives no more lost nodes than the one below it.
+/// The supported replica counts per shard. An even count tolerates no more node failures than the odd count
+/// below it.
 pub const SUPPORTED_REPLICA_COUNTS: [u32; 2] = [3, 5];
-/// Voters of the directory's own group, where there are so many nodes.
+/// Number of voters in the cluster directory's group, if the cluster has enough nodes.
 pub const DIRECTORY_VOTERS: usize = 5;
 
-/// A node as others reach it.
+/// The addresses of a node.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct NodeEntry {
-    /// Where its peers reach it, host and port.
+    /// The host and port at which peers reach the node.
     pub peer_address: String,
-    /// Where clients reach it, host and port.
+    /// The host and port at which clients reach the node.
     pub client_address: String,
 }
 
-/// A shard's group.
+/// The replica group of a shard.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct ShardEntry {
     /// The group's number, from 1.
     pub group: u32,
-    /// The nodes that founded it. Who belongs to it now, the group itself knows.
+    /// The nodes that bootstrapped the group. Its current membership is stored in the group itself.
     pub founders: Vec<u64>,
-    /// All nodes that hold it or are about to.
+    /// All nodes that have a replica or are about to get one.
     pub holders: Vec<u64>,
-    /// The nodes that shall be its voters.
+    /// The desired voters.
     #[serde(default)]
     pub wanted: Vec<u64>,
-    /// How many of the directory's products, from the first on, lie on its shelf.
+    /// The number of the cluster directory's products, counted from the first, that are registered in the
+    /// shard's product catalog.
     #[serde(default)]
     pub shelved: usize,
-    /// Whether it began with a copy of another one's books: its group is never founded, but grows from that copy.
+    /// Whether the shard started from a copy of another shard's ledger. Its group is then never bootstrapped,
+    /// but grows from that copy.
     #[serde(default)]
     pub is_copy: bool,
-    /// As which version it behaves: from its log.
+    /// The shard's behaviour version, as recorded in its log.
     #[serde(default = "initial_behaviour")]
     pub behaviour: u16,
-    /// How many changes of who may do what are in its log.
+    /// The number of grant changes in the shard's log.
     #[serde(default)]
     pub grants: u32,
 }
 
-/// A shard that takes over a part of another one's customers; see `directory/shard_split.rs`.
+/// A split in which a new shard takes over some of another shard's customers. See `directory/shard_split.rs`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct ShardSplit {
-    /// The shard to be. Its first founder makes the copy.
+    /// The new shard. Its first bootstrap node makes the copy.
     pub shard: ShardEntry,
-    /// Whose customers.
+    /// The shard that the customers come from.
     pub parent: u32,
-    /// Which slots.
+    /// The slots that move.
     slots: Vec<u16>,
-    /// Where in the parent's log those customers were let go: the copy has to reach so far.
+    /// The position in the parent's log at which it released those customers. The copy must reach this
+    /// position.
     #[serde(default)]
     pub let_go_at: Option<u64>,
-    /// Whether its members are complete, so that it outlives any of them.
+    /// Whether all replicas of the new shard are in place, so that it survives the loss of any one.
     #[serde(default)]
     pub is_whole: bool,
-    /// Whether it serves its customers, or is given up since its first founder was lost with the only copy; what is left to
-    /// do is the parent's.
+    /// The outcome: the new shard serves its customers, or was aborted because its first bootstrap node was
+    /// lost with the only copy. Any remaining work is the parent's.
     #[serde(default)]
     pub end: Option<SplitOutcome>,
 }
 
-/// How a shard split ended.
+/// The outcome of a shard split.
 #[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(rename_all = "snake_case")]
 pub enum SplitOutcome {
-    /// The shard is there.
+    /// The new shard is serving.
     Open,
-    /// There is no such shard, and its customers are the parent's again.
+    /// The split was aborted, and the customers belong to the parent again.
     GivenUp,
 }
 
-/// A product as it was put, for the shards to take in this order.
+/// A stored version of a product. Shards register these in order.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct ProductEntry {
     /// The product's id, in decimal.
     pub id: String,
-    /// Its currency.
+    /// The product's currency.
     pub ledger: u32,
-    /// The book's command, in hex.
+    /// The book's command, hex-encoded.
     pub command: String,
 }
 
-/// A run of slots on one shard.
+/// A contiguous range of slots on one shard.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 struct SlotRange {
     first: u16,
     group: u32,
 }
 
-/// What the directory says.
+/// The state of the cluster directory.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Directory {
     version: u32,
-    /// By id.
+    /// The nodes, by id.
     pub nodes: BTreeMap<u64, NodeEntry>,
-    /// In order of their groups.
+    /// The shards, ordered by group number.
     pub shards: Vec<ShardEntry>,
     slots: Vec<SlotRange>,
-    /// How many members each shard's group is to have; nought is [`REPLICAS`].
+    /// The desired number of replicas per shard. Zero means [`DEFAULT_REPLICAS`].
     #[serde(default, skip_serializing_if = "is_default")]
     replicas: u32,
-    /// The shard that is being made, one at a time. Nobody asks it for anything before it is open.
+    /// The split in progress, at most one at a time. The new shard receives no requests until it is open.
     #[serde(default, rename = "birth")]
     pub shard_split: Option<ShardSplit>,
-    /// The highest number of a shard that was given up; it is never given again.
+    /// The highest number of an aborted shard. It is never reused.
     #[serde(default)]
     given_up: u32,
-    /// The nodes that shall vote on the directory itself.
+    /// The desired voters of the cluster directory's own group.
     #[serde(default)]
     pub keepers: Vec<u64>,
-    /// Nodes that are on their way out.
+    /// Nodes that are being removed.
     #[serde(default)]
     pub leaving: BTreeSet<u64>,
-    /// Nodes that are gone; their ids are never given again.
+    /// Nodes that have been removed. Their ids are never reused.
     #[serde(default)]
     retired: BTreeSet<u64>,
-    /// The data folder that each node runs on, as far as it is known: see [`fen_net::Who`].
+    /// The id of each node's data directory, where known. See [`fen_net::Incarnation`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) folders: BTreeMap<u64, u64>,
-    /// All products, in the order in which they were put.
+    /// All product versions, in the order in which they were stored.
     #[serde(default)]
     pub products: Vec<ProductEntry>,
     /// The last day that is closed, or is being closed, on every shard.
     #[serde(default)]
     pub closed_through: Option<i32>,
-    /// Who may do what.
+    /// The access control state.
     #[serde(default, skip_serializing_if = "Access::is_empty")]
     pub access: Access,
-    /// Commands that failed on a majority of a shard's members: every reader of its log passes them over.
+    /// Commands that failed on a quorum of a shard's replicas. Every reader of that shard's log skips them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub passed_over: Vec<SkippedCommand>,
-    /// Commands that have failed on fewer.
+    /// Commands that have failed on fewer replicas than a quorum.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failures: Vec<Failure>,
-    /// Where this site follows another one.
+    /// Set if this site is a standby for another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub standby: Option<Standby>,
-    /// Where another site has taken its place.
+    /// Set if this site has been fenced because another site took over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fence: Option<SiteFence>,
-    /// Where it has taken another one's place.
+    /// Set if this site has taken over from another.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub takeover: Option<Takeover>,
-    /// How many sites have taken over since the first one.
+    /// The number of site failovers so far.
     #[serde(default, skip_serializing_if = "is_default")]
     pub(crate) term: u64,
-    /// As which version the cluster behaves, see [`fen_net::Release`]; its shards follow.
+    /// The cluster's behaviour version, which its shards follow. See [`fen_net::Release`].
     #[serde(default = "initial_behaviour")]
     pub behaviour: u16,
 }
@@ -203,7 +208,8 @@ fn initial_behaviour() -> u16 {
 }
 
 impl Directory {
-    /// What an earlier release did not write is as it was then: all holders are voters, all nodes keep the directory.
+    /// Fills in fields that an earlier release did not write, with that release's semantics: all holders are
+    /// voters, and all nodes vote in the cluster directory.
     fn fill_legacy_defaults(&mut self) {
         for shard in &mut self.shards {
             if shard.wanted.is_empty() {
@@ -215,48 +221,48 @@ impl Directory {
         }
     }
 
-    /// How many members each shard's group is to have, where there are so many nodes.
+    /// Returns the desired number of replicas per shard, given enough nodes.
     pub fn replicas(&self) -> usize {
         usize::try_from(self.replicas).ok().filter(|replicas| *replicas > 0).unwrap_or(DEFAULT_REPLICAS)
     }
 
-    /// Whether the cluster has been founded.
+    /// Returns whether the cluster has been initialised.
     pub fn is_initialised(&self) -> bool {
         !self.shards.is_empty()
     }
 
-    /// The shard that holds a slot; `None` before the founding.
+    /// Returns the shard that owns a slot, or `None` before initialisation.
     pub fn shard_of(&self, slot: Slot) -> Option<GroupId> {
         let after = self.slots.partition_point(|range| range.first <= slot.number());
         self.slots.get(after.checked_sub(1)?).map(|range| GroupId(range.group))
     }
 
-    /// A shard's entry, also while it is being made.
+    /// Returns a shard's entry, even while the shard is being created.
     pub fn shard(&self, group: GroupId) -> Option<&ShardEntry> {
         self.groups().find(|shard| shard.group == group.0)
     }
 
-    /// The number of the next shard.
+    /// Returns the number of the next shard.
     pub fn next_shard(&self) -> u32 {
         self.groups().last().map_or(0, |shard| shard.group).max(self.given_up) + 1
     }
 
-    /// All shards, the one that is being made among them.
+    /// Returns all shards, including one that is being created.
     pub fn groups(&self) -> impl Iterator<Item = &ShardEntry> {
         self.shards.iter().chain(self.active_split().map(|shard_split| &shard_split.shard))
     }
 
-    /// The shard split that is not over yet for customers.
+    /// Returns the split whose customers are still being moved, if any.
     pub fn active_split(&self) -> Option<&ShardSplit> {
         self.shard_split.as_ref().filter(|shard_split| shard_split.end.is_none())
     }
 
-    /// Whether a slot is on its way to another shard.
+    /// Returns whether a slot is being moved to another shard.
     pub fn is_moving(&self, slot: Slot) -> bool {
         self.active_split().is_some_and(|shard_split| shard_split.slots.binary_search(&slot.number()).is_ok())
     }
 
-    /// The slots of a shard split's parent: those that stay, and those that move.
+    /// Returns the slots of a split's parent: those that stay and those that move.
     pub fn slots_after_split(&self, shard_split: &ShardSplit) -> (Slots, Slots) {
         let (mut staying, mut moving) = (Slots::NONE, Slots::NONE);
         for slot in &shard_split.slots {
@@ -268,35 +274,36 @@ impl Directory {
         (staying.without(&moving), moving)
     }
 
-    /// The slots of a shard, in order.
+    /// Returns the slots of a shard, in order.
     fn slots_in(&self, group: u32) -> impl Iterator<Item = u16> {
         let ends = self.slots.iter().skip(1).map(|range| range.first).chain([SLOTS]);
         let ranges = self.slots.iter().zip(ends).filter(move |(range, _)| range.group == group);
         ranges.flat_map(|(range, end)| range.first..end)
     }
 
-    /// Whether a node would be told from one that comes with another disk under its id.
+    /// Returns whether a node's data directory is known, so that a node with the same id but a different disk
+    /// would be detected.
     pub fn is_identified(&self, node: NodeId) -> bool {
         self.folders.contains_key(&node.0)
     }
 
-    /// By what nodes know each other.
+    /// Returns the information by which nodes identify each other.
     pub(crate) fn peers(&self) -> Peers {
         let addresses = self.nodes.iter().map(|(id, entry)| (*id, entry.peer_address.clone()));
         Peers { data_dir_ids: self.folders.clone(), addresses: addresses.collect(), removed: self.retired.clone() }
     }
 
-    /// A node's entry.
+    /// Returns a node's entry.
     pub fn node(&self, node: NodeId) -> Option<&NodeEntry> {
         self.nodes.get(&node.0)
     }
 
-    /// How many slots a shard holds.
+    /// Returns the number of slots that a shard owns.
     pub fn slot_count(&self, group: GroupId) -> u32 {
         self.slots_in(group.0).map(|_| 1).sum()
     }
 
-    /// The version of a product that was put last.
+    /// Returns the latest version of a product.
     pub fn product(&self, id: u128) -> Option<&ProductEntry> {
         let id = id.to_string();
         self.products.iter().rev().find(|product| product.id == id)

@@ -1,8 +1,8 @@
-//! What a shard's log entry carries: the commands of one or many clients, one after the other.
+//! The payload of a shard's log entry: a sequence of commands from one or more clients.
 //!
-//! Small commands are gathered before consensus, across clients, so that one write and one round trip serve them
-//! all. They stay commands of their own: a chain that one client left open never links to the next client's event,
-//! and each gets its own answer.
+//! Small commands from different clients are batched before consensus, so that they share one write and one
+//! round trip. They remain separate commands: a chain that one client left open never links to the next
+//! client's event, and each command gets its own response.
 //!
 //! ```text
 //! entry batch:  version u16, commands u16, 4 zeros, log time u64 (see `log_time.rs`), then for each command:
@@ -10,30 +10,30 @@
 //! answers: for each command, length u32 and its bytes
 //! ```
 //!
-//! A standby site enters what it follows as it was, under another version: the 4 zeros are then the end of the entry's number in the log that is
-//! followed. See `shard/machine/followed.rs`.
+//! A standby site appends replicated entries unchanged except for the version number and the 4 zeros, which
+//! then hold the low bytes of the entry's index in the primary's log. See `shard/machine/followed.rs`.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_book::command::kind::PULSE;
 use fen_raft::ENTRY_BATCH_BYTES_MAX;
 
 const VERSION: u16 = 1;
-/// Of an entry that was followed.
+/// The version of an entry replicated from the primary site.
 const FOLLOWED: u16 = 2;
-/// Of the entry behind which nothing is followed any more.
+/// The version of the entry that marks the end of replication.
 const FOLLOWED_ENDS: u16 = 3;
 const HEADER_BYTES: usize = 16;
-/// Commands in one entry batch, at most.
+/// The maximum number of commands in one entry batch.
 pub const COMMANDS_MAX: usize = 1_024;
-/// The longest body of a command that fits an entry batch alone.
+/// The maximum body size of a command that has an entry batch to itself.
 pub const BODY_BYTES_MAX: usize = ENTRY_BATCH_BYTES_MAX - 2 * HEADER_BYTES;
 
-/// A command as the log carries it: the kind's number and the records.
+/// A command as stored in the log: its kind number and its records.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PackedCommand {
-    /// Which command.
+    /// The command kind.
     pub kind: u16,
-    /// Its records, one after the other.
+    /// The concatenated records.
     pub body: Bytes,
 }
 
@@ -41,7 +41,7 @@ fn padded(bytes: usize) -> usize {
     bytes.next_multiple_of(HEADER_BYTES)
 }
 
-/// Gathers commands into one entry batch.
+/// Builds one entry batch from commands.
 #[derive(Debug)]
 pub struct Packer {
     bytes: BytesMut,
@@ -57,13 +57,13 @@ impl Default for Packer {
 }
 
 impl Packer {
-    /// Whether a command with such a body still fits.
+    /// Returns whether a command with a body of this size still fits.
     pub fn fits(&self, body_bytes: usize) -> bool {
         usize::from(self.commands) < COMMANDS_MAX
             && self.bytes.len() + HEADER_BYTES + padded(body_bytes) <= ENTRY_BATCH_BYTES_MAX
     }
 
-    /// Whether such a command still fits, with so many others that have no body of their own.
+    /// Returns whether such a command still fits together with `others` commands that have no body.
     pub fn fits_with(&self, body_bytes: usize, others: u16) -> bool {
         usize::from(self.commands + others) < COMMANDS_MAX
             && self.fits(body_bytes + usize::from(others) * HEADER_BYTES)
@@ -82,12 +82,12 @@ impl Packer {
         self.commands += 1;
     }
 
-    /// The entry batch's bytes, without a log time.
+    /// Returns the encoded entry batch, without a log time.
     pub fn finish(self) -> Bytes {
         self.finish_at(0)
     }
 
-    /// The entry batch's bytes; earlier releases do not look at its log time.
+    /// Returns the encoded entry batch with a log time, which earlier releases ignore.
     pub fn finish_at(mut self, log_time: u64) -> Bytes {
         self.bytes[8..16].copy_from_slice(&log_time.to_le_bytes());
         self.bytes[0..2].copy_from_slice(&VERSION.to_le_bytes());
@@ -96,23 +96,24 @@ impl Packer {
     }
 }
 
-/// The log time that an entry batch bears; 0 where it bears none.
+/// Returns the log time of an entry batch, or 0 if it has none.
 pub fn log_time(entry_batch: &[u8]) -> u64 {
     entry_batch.get(8..HEADER_BYTES).and_then(<[u8]>::first_chunk).map_or(0, |time| u64::from_le_bytes(*time))
 }
 
-/// In whose log an entry batch was written first.
+/// The log in which an entry batch was first written.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Origin {
-    /// In this one.
+    /// This log.
     Own,
-    /// In the log that is followed, under a number that ends so.
+    /// The primary site's log, at an index with these low 32 bits.
     Followed(u32),
-    /// From here on there is only this log.
+    /// The end of replication. All later entries originate in this log.
     Ends,
 }
 
-/// An entry of another log, for the one that follows it; one that is no entry batch becomes one without commands.
+/// Converts an entry of the primary's log for the standby's log. An entry that is not an entry batch becomes
+/// one without commands.
 pub(crate) fn followed(entry_batch: Option<&[u8]>, index: u64) -> Bytes {
     let mut bytes = BytesMut::from(entry_batch.unwrap_or(&[0; HEADER_BYTES]));
     bytes[..2].copy_from_slice(&FOLLOWED.to_le_bytes());
@@ -120,14 +121,14 @@ pub(crate) fn followed(entry_batch: Option<&[u8]>, index: u64) -> Bytes {
     bytes.freeze()
 }
 
-/// The entry that ends following.
+/// Returns the entry that marks the end of replication.
 pub(crate) fn followed_ends() -> Bytes {
     let mut bytes = BytesMut::zeroed(HEADER_BYTES);
     bytes[..2].copy_from_slice(&FOLLOWED_ENDS.to_le_bytes());
     bytes.freeze()
 }
 
-/// Where an entry batch comes from.
+/// Returns the origin of an entry batch.
 pub(crate) fn origin(entry_batch: &[u8]) -> Origin {
     match entry_batch.first_chunk::<8>() {
         Some([version @ .., _, _, a, b, c, d]) if *version == FOLLOWED.to_le_bytes() => {
@@ -138,13 +139,13 @@ pub(crate) fn origin(entry_batch: &[u8]) -> Origin {
     }
 }
 
-/// Whether an entry batch does nothing but let time pass.
+/// Returns whether an entry batch only advances time.
 pub fn is_idle(entry_batch: &[u8]) -> bool {
     let pulse = |header: &[u8]| header.first_chunk() == Some(&PULSE.to_le_bytes()) && header[4..8] == [0; 4];
     entry_batch.len().is_multiple_of(HEADER_BYTES) && entry_batch.chunks_exact(HEADER_BYTES).skip(1).all(pulse)
 }
 
-/// An entry batch's commands; in words, why the bytes are none.
+/// Decodes the commands of an entry batch. The error describes why the bytes are invalid.
 pub fn unpack(mut entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
     if entry_batch.len() < HEADER_BYTES {
         return Err("an entry batch without a head".to_owned());
@@ -175,13 +176,13 @@ pub fn unpack(mut entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
     }
 }
 
-/// Adds one command's answer to an entry batch's.
+/// Appends one command's response to the responses of an entry batch.
 pub fn add_response(responses: &mut BytesMut, response: &[u8]) {
     responses.put_u32_le(u32::try_from(response.len()).expect("an answer is shorter than 4 GiB"));
     responses.put_slice(response);
 }
 
-/// The answers to an entry batch's commands, in their order.
+/// Splits the responses to an entry batch's commands, in command order.
 pub fn split_responses(mut responses: Bytes) -> Option<Vec<Bytes>> {
     let mut all = Vec::new();
     while !responses.is_empty() {

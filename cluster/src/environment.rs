@@ -1,6 +1,6 @@
-//! What a node takes from the environment that it runs in: a disk, a wire to its peers, an executor that waits in its place, a
-//! clock, a door for clients, and perhaps somebody who looks on. A node that serves a bank has the machine's; a
-//! simulation has its own, and the node is the same.
+//! The runtime dependencies of a node: a disk, a peer transport, an executor for blocking work, a clock, a
+//! client listener and an optional observer. A production node uses the machine's; a simulation supplies its
+//! own and runs the same node code.
 
 use crate::clock::{ProposalClock, SystemClock};
 use crate::config::{ArchiveConfig, Config};
@@ -11,7 +11,7 @@ use fen_store::disk::{Disk, RealDisk};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// How clients come in.
+/// How clients connect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ClientListener {
     /// Over the network, at the configured address.
@@ -20,37 +20,39 @@ pub enum ClientListener {
     InProcess,
 }
 
-/// Who looks on while a node's shards apply their logs, such as a simulation that keeps books of its own.
+/// An observer of the log entries that a node's shards apply, such as a simulation that maintains its own
+/// ledger.
 pub trait ApplyObserver: Send + Sync {
-    /// A shard is about to apply this; after a restart, what it had applied behind its checkpoint once more.
+    /// Called before a shard applies an entry. After a restart, it is called again for the entries after the
+    /// checkpoint.
     fn on_apply(&self, shard: u32, position: LogPosition, entry_batch: &EntryBatch);
 
-    /// A shard is about to begin as a copy of what its parent was after so many commands.
+    /// Called before a shard starts as a copy of its parent's state after `applied` commands.
     fn on_copy(&self, shard: u32, parent: u32, applied: u64);
 }
 
-/// See the module.
+/// The runtime dependencies of a node. See the module documentation.
 #[derive(Clone)]
 pub struct Environment {
-    /// Where everything is kept.
+    /// The disk that stores all data.
     pub disk: Arc<dyn Disk>,
-    /// The way to the peers.
+    /// The transport to peers.
     pub wire: Arc<dyn Transport>,
-    /// Who waits for the disk.
+    /// The executor for blocking disk I/O.
     pub executor: Executor,
-    /// The time of day.
+    /// The wall clock.
     pub clock: Arc<dyn ProposalClock>,
-    /// How clients come in.
+    /// How clients connect.
     pub listener: ClientListener,
-    /// Where the shards' secondary indexes lie, in files of the machine's own; without it there are none.
+    /// The directory of the shards' secondary indexes, on the real file system. `None` disables them.
     pub indexes: Option<PathBuf>,
-    /// Where logs are archived, if they are: a disk that all nodes share.
+    /// The disk, shared by all nodes, to which logs are archived, if any.
     pub archive: Option<Arc<dyn Disk>>,
-    /// The other site's log archive, for a standby; without it the folder that its directory names.
+    /// For a standby, the primary site's log archive. Defaults to the path recorded in the cluster directory.
     pub followed_archive: Option<Arc<dyn Disk>>,
-    /// Nobody looks on where a bank is served.
+    /// The observer, which is `None` in production.
     pub observer: Option<Arc<dyn ApplyObserver>>,
-    /// What the node's binary knows; a test may say that it is the next one.
+    /// The versions that the node's binary supports. A test can substitute the next release.
     pub release: Release,
 }
 
@@ -59,7 +61,7 @@ fn shared(archive: &ArchiveConfig) -> Arc<dyn Disk> {
 }
 
 impl Environment {
-    /// The machine's own disk, network, threads and clock.
+    /// Returns the machine's real disk, network, threads and clock.
     pub fn machine(config: &Config) -> Result<Self, NodeError> {
         let disk = RealDisk::open(&config.data).map_err(|error| NodeError::Data(error.to_string()))?;
         Ok(Self {

@@ -1,4 +1,4 @@
-//! Why a node did not do what it was asked.
+//! Errors of a node.
 
 use fen_net::{NetError, NodeId};
 use fen_raft::GroupError;
@@ -6,25 +6,25 @@ use fen_store::wal::WalError;
 use std::io;
 use thiserror::Error;
 
-/// What a client hears instead of an answer.
+/// An error returned to a client.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum ServeError {
-    /// Another node leads, or none at the moment.
+    /// Another node is the leader, or there is currently no leader.
     #[error("another node leads this shard")]
     NotLeader(Option<NodeId>),
-    /// More is waiting than this node can hold; nothing was done.
+    /// The node's queue is full. The request was not executed.
     #[error("busy: ask again in a moment")]
     Busy,
-    /// A disk is full: nothing was done, and nothing is written until there is room. Reads go on.
+    /// A disk is full. The request was not executed, and writes fail until space is freed. Reads continue.
     #[error("{0}")]
     DiskFull(String),
-    /// No answer now; whether it was done is not known.
+    /// No response is available now. The request may or may not have been executed.
     #[error("{0}")]
     Unavailable(String),
-    /// The caller may not, or not alone; nothing was done.
+    /// The caller lacks permission or needs approval. The request was not executed.
     #[error("{0}")]
     Forbidden(String),
-    /// The request itself is wrong; nothing was done.
+    /// The request is invalid and was not executed.
     #[error("{0}")]
     Rejected(String),
 }
@@ -41,21 +41,21 @@ impl From<GroupError> for ServeError {
     }
 }
 
-/// Why a node cannot start, or had to stop.
+/// An error that prevents a node from starting or forces it to stop.
 #[derive(Debug, Error)]
 pub enum NodeError {
-    /// The configuration is wrong.
+    /// The configuration is invalid.
     #[error("{file}: {reason}")]
     Config {
-        /// Which file.
+        /// The configuration file.
         file: String,
-        /// Which key, and the repair.
+        /// The invalid key and how to fix it.
         reason: String,
     },
     /// The data directory cannot be used.
     #[error("data directory: {0}")]
     Data(String),
-    /// The data directory is an older copy: the node has forgotten what it acknowledged since.
+    /// The data directory is a stale copy that lacks writes the node has acknowledged.
     #[error("{0}")]
     StaleDisk(String),
     /// The write-ahead log cannot be used.
@@ -64,10 +64,10 @@ pub enum NodeError {
     /// The network cannot be used.
     #[error("network: {0}")]
     Net(#[from] NetError),
-    /// Replication does not run.
+    /// Replication has failed.
     #[error("replication: {0}")]
     Group(#[from] GroupError),
-    /// The operating system's word.
+    /// An operating system error.
     #[error(transparent)]
     Io(#[from] io::Error),
 }

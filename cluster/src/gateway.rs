@@ -1,10 +1,13 @@
-//! What clients call, on every node: splits batches by shard, passes each part to its leader, joins the answers.
+//! The client-facing API on every node. It splits batches by shard, forwards each part to that shard's leader
+//! and merges the responses.
 //!
-//! `access` judges what is asked for, and `reach` how far somebody reads; `ledger`, `history`, `batches` and `cluster` are the gRPC services; `execute` is any
-//! command in its JSON; below them `submit`, `look`, `reports`, `feed` and `loans` are the same for all; `parts` tells the
-//! statement of an account that has a part on every shard. `day_sums` holds people against what they may move in a day.
+//! `access` authorises requests, and `reach` limits the scope of reads. `ledger`, `history`, `batches` and
+//! `cluster` are the gRPC services, and `execute` runs any command in JSON form. They share `submit`, `look`,
+//! `reports`, `feed` and `loans`. `parts` builds the statement of an account that has a part on every shard.
+//! `daily_limits` enforces each user's daily limit.
 
-/// A service of gRPC: first the calls that the gateway answers by itself, each in a line, then the others in full.
+/// Implements a gRPC service: first the calls that the gateway serves directly, one per line, then the other
+/// methods in full.
 macro_rules! service {
     ($service:ident {$(
         $method:ident($asked:ident) -> $reply:ident:
@@ -78,44 +81,44 @@ use tokio::time::Instant;
 use tonic::metadata::MetadataMap;
 use tonic::{Response, Status};
 
-/// How long a call may take that names no deadline.
+/// The timeout for a call that specifies no deadline.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
-/// However long a caller would wait.
+/// The maximum timeout, whatever the caller requests.
 const TIMEOUT_MAX: Duration = Duration::from_mins(1);
-/// When a busy node wants to be asked again.
+/// The retry delay that an overloaded node suggests.
 pub(crate) const RETRY_MS: u64 = 20;
 
-/// See the module. Cheap to clone.
+/// The client-facing API. See the module documentation. Cheap to clone.
 #[derive(Clone)]
 pub struct Gateway {
     context: Arc<NodeContext>,
 }
 
-/// One call: until when its answer is of use, and who may answer its reads.
+/// The context of one call: its deadline, and which replicas may serve its reads.
 pub(crate) struct Call {
     pub(crate) deadline: Instant,
-    /// Any member may answer reads, as it has the books.
+    /// Whether any replica may serve reads from its local state.
     allows_replica_reads: bool,
-    /// How old the oldest part of such an answer is.
+    /// The staleness of the oldest part of such a read.
     age_ms: AtomicU64,
-    /// The node that led the shard which was asked last to do something; 0 where none was.
+    /// The leader of the shard that most recently received a write, or 0 if there was none.
     leader: AtomicU64,
 }
 
 impl Call {
-    /// A call that may take so long, with the leaders' answers.
+    /// Creates a call with this timeout. Leaders serve its reads unless replica reads are allowed.
     pub(crate) fn with_timeout(requested_timeout: Option<Duration>, allows_replica_reads: bool) -> Self {
         let deadline = Instant::now() + requested_timeout.unwrap_or(DEFAULT_TIMEOUT).min(TIMEOUT_MAX);
         Self { deadline, allows_replica_reads, age_ms: AtomicU64::new(0), leader: AtomicU64::new(0) }
     }
 
-    /// As gRPC says it.
+    /// Creates a call from gRPC metadata.
     fn from_metadata(metadata: &MetadataMap) -> Self {
         let text = |key: &str| metadata.get(key).and_then(|value| value.to_str().ok());
         Self::with_timeout(text("grpc-timeout").and_then(parse_timeout), text(READ_KEY) == Some("member"))
     }
 
-    /// The same, but that only leaders answer.
+    /// Returns a call with the same deadline that only leaders serve.
     fn leaders_only(&self) -> Self {
         Self { deadline: self.deadline, allows_replica_reads: false, age_ms: AtomicU64::new(0), leader: AtomicU64::new(0) }
     }
@@ -128,25 +131,25 @@ impl Call {
         self.leader.store(leader.0, Ordering::Relaxed);
     }
 
-    /// How old the answer is, where others than leaders gave it.
+    /// Returns the staleness of the response, if replica reads were allowed.
     pub(crate) fn age_ms(&self) -> Option<u64> {
         self.allows_replica_reads.then(|| self.age_ms.load(Ordering::Relaxed))
     }
 }
 
 impl Gateway {
-    /// For the node with this office.
+    /// Creates the gateway for the node with this context.
     pub fn new(context: Arc<NodeContext>) -> Self {
         Self { context }
     }
 
-    /// What the node's doors share.
+    /// Returns the context shared by the node's listeners.
     pub(crate) fn context(&self) -> Arc<NodeContext> {
         self.context.clone()
     }
 
-    /// The response to what may have changed something. Where there is one shard, its leader is named: who goes there next time
-    /// saves a hop.
+    /// Builds the response to a write. With a single shard it names the leader, so that the client can save a
+    /// hop next time.
     fn write_response<T>(&self, message: T, call: &Call) -> Response<T> {
         let leader = Some(call.leader.load(Ordering::Relaxed)).filter(|leader| *leader != 0).map(NodeId);
         let mut response = Self::read_response(message, call);
@@ -161,21 +164,21 @@ impl Gateway {
         response
     }
 
-    /// Says who leads, where that is another node.
+    /// Adds the leader's address to the response if the leader is another node.
     fn add_leader_hint<T>(&self, response: &mut Response<T>, leader: Option<NodeId>) {
         if let Some(address) = self.remote_leader_address(leader).and_then(|address| address.parse().ok()) {
             response.metadata_mut().insert(LEADER_KEY, address);
         }
     }
 
-    /// Where clients reach the leader, if that is another node.
+    /// Returns the leader's client address if the leader is another node.
     fn remote_leader_address(&self, leader: Option<NodeId>) -> Option<String> {
         let leader = leader.filter(|leader| *leader != self.context.node)?;
         let directory = self.context.router.directory();
         directory.node(leader).map(|entry| entry.client_address.clone())
     }
 
-    /// A read's response: with its age, where a member gave it.
+    /// Builds the response to a read, with its staleness if a replica served it.
     fn read_response<T>(message: T, call: &Call) -> Response<T> {
         let mut response = Response::new(message);
         if let Some(age) = call.age_ms().and_then(|age| age.to_string().parse().ok()) {
@@ -185,7 +188,8 @@ impl Gateway {
     }
 }
 
-/// A node that has lost its disk knows no cluster either, and must not found a second one.
+/// The error for a node without a cluster. A node that lost its disk is in the same state and must not
+/// bootstrap a second cluster.
 fn not_bootstrapped() -> ServeError {
     let message =
         "this node knows of no cluster: fen cluster status says whether it is to be founded, or replaced";
@@ -211,7 +215,7 @@ fn status(error: ServeError) -> Status {
     }
 }
 
-/// A timeout as gRPC writes it: up to eight digits and a unit.
+/// Parses a gRPC timeout: up to eight digits and a unit.
 fn parse_timeout(text: &str) -> Option<Duration> {
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     let count: u64 = digits.parse().ok().filter(|_| digits.len() <= 8)?;

@@ -1,4 +1,5 @@
-//! A node of a cluster: shards, the directory of who holds what, and the gateway that clients call.
+//! A cluster node: its shards, the cluster directory that records data placement, and the client-facing
+//! gateway.
 //!
 //! ```text
 //! server                              starts all of it
@@ -8,13 +9,15 @@
 //!              -> shard               one shard: its books, its log's entries, its reads
 //!                  -> ask, config, entry_batch, ...   what all of them speak of
 //! ```
-//! Imports go down only; `tests/layers.rs` fails on one that goes up.
+//! Imports may only point downwards; `tests/layers.rs` fails on any that points upwards.
 //!
-//! Follow one transfer: the [`gateway`] takes it in, [`directory::batch_split`] finds its shard, the [`node::router`] the shard's
-//! leader; there the [`shard::proposer`] gathers it with others into an [`entry_batch`], the group makes it durable on a
-//! majority, the [`shard::machine`] applies it, and its result goes the same way back.
+//! The path of one transfer: the [`gateway`] receives it, [`directory::batch_split`] finds its shard, and the
+//! [`node::router`] finds the shard's leader. There the [`shard::proposer`] batches it with others into an
+//! [`entry_batch`], the Raft group makes it durable on a quorum, and the [`shard::machine`] applies it. The
+//! result returns along the same path.
 //!
-//! Every node serves every call. What it leads it answers itself, the rest it passes on, once.
+//! Every node serves every call. It handles requests for the shards that it leads and forwards the rest, at
+//! most once.
 
 pub mod peer_request;
 pub mod certificates;

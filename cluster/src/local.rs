@@ -1,9 +1,10 @@
-//! A whole cluster on this machine: a folder with certificates and configurations, and a process for each node.
+//! A complete cluster on one machine: a directory of certificates and configurations, and one process per
+//! node.
 //!
-//! **Invariants.** A node's process ends with the process that started it: its standard input closes. A folder is laid out
-//! once; found again, it is used as it is.
+//! **Invariants.** A node process exits when its parent does, because its standard input closes. A directory
+//! is initialised once and reused unchanged on later runs.
 //!
-//! Used by `fen dev`, by the load generator and by tests; a cluster for customers is one node a machine.
+//! Used by `fen dev`, the load generator and tests. A production cluster runs one node per machine.
 
 use crate::certificates::{self, CaDirectory, CertificateError, write_private};
 use crate::config::{AdvertiseConfig, AuditConfig, ClientLimits, Config, Limits, SecurityConfig, TimingConfig};
@@ -20,82 +21,83 @@ use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::{Mutex, PoisonError};
 use thiserror::Error;
 
-/// Peers' ports are counted from so far above the clients'.
+/// The offset of the peer ports from the client ports.
 const PEER_PORT_OFFSET: u16 = 100;
-/// Where free ports are looked for: Linux draws those of outgoing connections from 32,768 on.
+/// The range searched for free ports. Linux allocates ephemeral ports from 32,768 upwards.
 const PORTS: Range<u16> = 10_000..32_000;
-/// So many first ports are tried.
+/// The maximum number of base ports to try.
 const ATTEMPTS_MAX: usize = 1_000;
 
-/// What [`Layout::free_port`] gave out, held against all others who ask it on this machine until this process ends. Nodes
-/// listen by TCP, so that a socket for datagrams on the same port is in nobody's way.
+/// The ports that [`Layout::free_port`] allocated, reserved against its other callers on this machine until
+/// this process exits. Nodes listen on TCP, so a UDP socket on the same port does not conflict with them.
 static RESERVED_PORTS: Mutex<Vec<UdpSocket>> = Mutex::new(Vec::new());
 
-/// The variable that says to a node's runtime how many threads serve its tasks; else it is as many as there are processors.
+/// The environment variable that sets the number of worker threads in a node's runtime. The default is the
+/// number of CPUs.
 const WORKER_THREADS_VARIABLE: &str = "TOKIO_WORKER_THREADS";
 
-/// Why a cluster could not be laid out, started or founded.
+/// An error in setting up, starting or bootstrapping a local cluster.
 #[derive(Debug, Error)]
 pub enum LocalError {
-    /// What is in the folder is for another layout.
+    /// The directory was set up for a different layout.
     #[error("{0} holds another number of nodes; name the same number as before, or another folder")]
     LayoutMismatch(String),
-    /// What is in the folder has certificates, and is to have none, or the other way round.
+    /// The directory was set up with certificates but plaintext was requested, or vice versa.
     #[error("{directory} was set up {advice}, or name another folder")]
     SecurityMismatch {
-        /// Which.
+        /// The directory.
         directory: String,
-        /// How it is, and what to do.
+        /// The existing setup and the remedy.
         advice: &'static str,
     },
-    /// The folder cannot be written, or a process not be started.
+    /// The directory cannot be written, or a process cannot be started.
     #[error("{path}: {reason}")]
     Io {
-        /// The folder or the program.
+        /// The directory or the program.
         path: String,
-        /// Why.
+        /// The cause.
         reason: String,
     },
-    /// A configuration is wrong.
+    /// A configuration is invalid.
     #[error(transparent)]
     Config(#[from] NodeError),
     /// Certificates cannot be issued.
     #[error(transparent)]
     Certificates(#[from] CertificateError),
-    /// The nodes do not answer.
+    /// The nodes are not responding.
     #[error(transparent)]
     Client(#[from] ClientError),
 }
 
-/// How a cluster is laid out.
+/// The layout of a local cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Layout {
-    /// How many nodes.
+    /// The number of nodes.
     pub nodes: u16,
-    /// Clients' ports are counted from this one, peers' from a hundred above.
+    /// The first client port. Peer ports start 100 higher.
     pub port: u16,
-    /// No certificates: loopback needs none.
+    /// Whether to run without certificates, which loopback does not need.
     pub is_plaintext: bool,
-    /// At which addresses the nodes are.
+    /// The IP addresses of the nodes.
     pub hosts: Hosts,
 }
 
-/// At which addresses the nodes of a layout are.
+/// The IP addresses of the nodes in a layout.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Hosts {
-    /// All at 127.0.0.1.
+    /// All nodes use 127.0.0.1.
     Loopback,
-    /// Each at one of its own, from this one upwards: they are in network namespaces.
+    /// Each node has its own network namespace and address, counting up from this one.
     From(Ipv4Addr),
 }
 
 impl Layout {
-    /// A first port such that every port of the layout was free a moment ago, and is given to nobody else who asks here. It
-    /// lies below those that the system draws for outgoing connections, so that none of them takes a node's port while the
-    /// node is down.
+    /// Returns a base port for which every port of the layout was just free, and reserves those ports against
+    /// other callers. They are below the ephemeral range, so no outgoing connection takes a node's port while
+    /// the node is down.
     ///
     /// # Errors
-    /// Where the system gives out no port.
+    /// Returns an error if no free ports are found.
     pub fn free_port(nodes: u16) -> io::Result<u16> {
         for _attempt in 0..ATTEMPTS_MAX {
             let [.., high, low] = *uuid::Uuid::now_v7().as_bytes();
@@ -116,10 +118,11 @@ impl Layout {
         Err(io::ErrorKind::AddrNotAvailable.into())
     }
 
-    /// The nodes' configurations in a folder: made on the first run, found on later ones. Certificates that end soon are renewed.
+    /// Returns the nodes' configuration files in a directory, creating them on the first run. Certificates
+    /// that expire soon are renewed.
     ///
     /// # Errors
-    /// The folder cannot be written, or holds another number of nodes.
+    /// Returns an error if the directory cannot be written or was set up for a different number of nodes.
     pub fn files(&self, directory: &Path) -> Result<Vec<PathBuf>, LocalError> {
         let files: Vec<PathBuf> =
             (1..=self.nodes).map(|node| directory.join(format!("node-{node}.toml"))).collect();
@@ -181,7 +184,7 @@ impl Layout {
         })
     }
 
-    /// Where the node at a place, counted from nought, is.
+    /// Returns the IP address of the node at a zero-based index.
     fn host(self, index: u16) -> IpAddr {
         IpAddr::V4(match self.hosts {
             Hosts::Loopback => Ipv4Addr::LOCALHOST,
@@ -197,11 +200,11 @@ impl Layout {
     }
 }
 
-/// Has the nodes of a layout serve the console to browsers, which have no certificate, too: each at a further port of loopback,
-/// counted from this one. Nodes that do already stay as they are.
+/// Configures the nodes of a layout to also serve the console to browsers without a certificate, each on an
+/// extra loopback port starting at `port`. Nodes that already do so are unchanged.
 ///
 /// # Errors
-/// A configuration cannot be read or written.
+/// Returns an error if a configuration cannot be read or written.
 pub fn open_consoles(files: &[PathBuf], port: u16) -> Result<(), LocalError> {
     for (port, file) in (port..).zip(files) {
         let io_error = |reason| LocalError::Io { path: file.display().to_string(), reason };
@@ -220,7 +223,7 @@ pub fn open_consoles(files: &[PathBuf], port: u16) -> Result<(), LocalError> {
     Ok(())
 }
 
-/// Where a node's certificates lie, beside its configuration.
+/// Returns a node's certificate paths, which are next to its configuration file.
 fn security_of(node: u64) -> SecurityConfig {
     SecurityConfig {
         plaintext: false,
@@ -239,12 +242,12 @@ struct LocalNode {
     child: Option<Child>,
 }
 
-/// The processes of a cluster. Dropped, it stops them in order.
+/// The processes of a local cluster. Dropping it shuts them down gracefully.
 pub struct LocalCluster {
     program: PathBuf,
-    /// Whether the nodes' words to operators go nowhere.
+    /// Whether the nodes' log output is redirected away from the terminal.
     is_quiet: bool,
-    /// What starts the program at a place: the words before it.
+    /// The command prefix that launches the program for each node.
     launchers: Vec<Vec<String>>,
     nodes: Vec<LocalNode>,
 }
@@ -253,24 +256,25 @@ impl LocalCluster {
     /// Starts a process of `program`, which must be `fen`, for each configuration.
     ///
     /// # Errors
-    /// A configuration is wrong, or a process cannot be started.
+    /// Returns an error if a configuration is invalid or a process cannot be started.
     pub fn start(program: &Path, files: &[PathBuf]) -> Result<Self, LocalError> {
         Self::start_all(program, files, false, Vec::new())
     }
 
-    /// As [`LocalCluster::start`]; what the nodes tell operators goes to a file beside each configuration, `node-1.log`.
+    /// Like [`LocalCluster::start`], but writes each node's log output to a file next to its configuration,
+    /// such as `node-1.log`.
     ///
     /// # Errors
-    /// As [`LocalCluster::start`].
+    /// Returns the same errors as [`LocalCluster::start`].
     pub fn start_quietly(program: &Path, files: &[PathBuf]) -> Result<Self, LocalError> {
         Self::start_all(program, files, true, Vec::new())
     }
 
-    /// As [`LocalCluster::start_quietly`], each node by a launcher of its own, which ends in the program itself, so
-    /// that the process is the node's: `nsenter` with its options, say.
+    /// Like [`LocalCluster::start_quietly`], but starts each node through its own launcher, such as `nsenter`
+    /// with its options. The launcher must exec the program, so that the child process is the node.
     ///
     /// # Errors
-    /// As [`LocalCluster::start`].
+    /// Returns the same errors as [`LocalCluster::start`].
     pub fn start_with_launchers(
         launchers: Vec<Vec<String>>,
         program: &Path,
@@ -293,24 +297,24 @@ impl LocalCluster {
         Ok(cluster)
     }
 
-    /// How many nodes there are.
+    /// Returns the number of nodes.
     pub fn size(&self) -> usize {
         self.nodes.len()
     }
 
-    /// Starts the process at a place, counted from nought; one that runs is left alone.
+    /// Starts the node at a zero-based index, unless it is already running.
     ///
     /// # Errors
-    /// It cannot be started.
+    /// Returns an error if the process cannot be started.
     pub fn start_node(&mut self, index: usize) -> Result<(), LocalError> {
         self.start_node_under(index, &[])
     }
 
-    /// As [`LocalCluster::start_node`], this once under another program, which is called with these words and ends in the
-    /// node's.
+    /// Like [`LocalCluster::start_node`], but for this start only, runs the node through a wrapper command
+    /// that execs it.
     ///
     /// # Errors
-    /// As [`LocalCluster::start_node`].
+    /// Returns the same errors as [`LocalCluster::start_node`].
     pub fn start_node_under(&mut self, index: usize, wrapper: &[&str]) -> Result<(), LocalError> {
         let threads = self.threads_per_node();
         let node = &mut self.nodes[index];
@@ -336,42 +340,42 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// The processors are there for all nodes.
+    /// Returns each node's share of the CPUs.
     fn threads_per_node(&self) -> usize {
         let cpus = std::thread::available_parallelism().map_or(1, usize::from);
         (cpus / self.nodes.len()).max(1)
     }
 
-    /// Kills a node's process with SIGKILL, as a power cut would end it.
+    /// Kills a node's process with SIGKILL, simulating a power failure.
     pub fn kill(&mut self, index: usize) {
         if let Some(mut child) = self.nodes[index].child.take() {
-            // It may have ended by itself; either way it is waited for.
+            // The process may have exited already; reap it in either case.
             let _result = child.kill();
             let _status = child.wait();
         }
     }
 
-    /// Stops a node's process in order, and waits for its end.
+    /// Stops a node's process gracefully and waits for it to exit.
     pub fn stop_node(&mut self, index: usize) {
         if let Some(mut child) = self.nodes[index].child.take() {
             drop(child.stdin.take());
-            // One that has already ended needs no waiting.
+            // An error only means that the process has already exited.
             let _result = child.wait();
         }
     }
 
-    /// A node's process stands still (SIGSTOP), until it [goes on](Self::go_on).
+    /// Suspends a node's process (SIGSTOP) until it is [resumed](Self::resume).
     ///
     /// # Errors
-    /// It does not run.
+    /// Returns an error if the process is not running.
     pub fn suspend(&mut self, index: usize) -> Result<(), LocalError> {
         self.signal(index, rustix::process::Signal::STOP)
     }
 
-    /// A process that stands still goes on (SIGCONT).
+    /// Resumes a suspended process (SIGCONT).
     ///
     /// # Errors
-    /// It does not run.
+    /// Returns an error if the process is not running.
     pub fn resume(&mut self, index: usize) -> Result<(), LocalError> {
         self.signal(index, rustix::process::Signal::CONT)
     }
@@ -388,11 +392,11 @@ impl LocalCluster {
         sent.map_err(io_error)
     }
 
-    /// A node is gone for good, with its disk: it is killed, and an empty one is started in its place, under an id and
-    /// addresses of its own, which are returned; the cluster has to be told.
+    /// Simulates the permanent loss of a node and its disk: kills it and starts an empty replacement. Returns
+    /// the replacement's new id and addresses, which the caller must register with the cluster.
     ///
     /// # Errors
-    /// The folder cannot be written, or the process not be started.
+    /// Returns an error if the directory cannot be written or the process cannot be started.
     pub fn replace(&mut self, index: usize) -> Result<(u64, SocketAddr, SocketAddr), LocalError> {
         self.kill(index);
         let id = 1 + self.nodes.iter().map(|node| node.config.node).max().unwrap_or(0);
@@ -423,46 +427,46 @@ impl LocalCluster {
         Ok(addresses)
     }
 
-    /// Whether a node's process has ended by itself, and how.
+    /// Returns the exit status if a node's process has exited on its own.
     pub fn exit_status(&mut self, index: usize) -> Option<ExitStatus> {
         let status = self.nodes[index].child.as_mut()?.try_wait().ok()??;
         self.nodes[index].child = None;
         Some(status)
     }
 
-    /// A node's id, its process if it runs, its configuration's file, and its address for clients.
+    /// Returns a node's id, its process id if it is running, its configuration file and its client address.
     pub fn node(&self, index: usize) -> (u64, Option<u32>, &Path, SocketAddr) {
         let LocalNode { file, config, child } = &self.nodes[index];
         (config.node, child.as_ref().map(Child::id), file, config.client_address)
     }
 
-    /// The folder with a node's data.
+    /// Returns a node's data directory.
     pub fn data_directory(&self, index: usize) -> &Path {
         &self.nodes[index].config.data
     }
 
-    /// The processes that run.
+    /// Returns the ids of the running processes.
     pub fn processes(&self) -> Vec<u32> {
         self.nodes.iter().filter_map(|node| node.child.as_ref().map(Child::id)).collect()
     }
 
-    /// Where clients reach the nodes.
+    /// Returns the nodes' client addresses.
     pub fn endpoints(&self) -> Vec<String> {
         self.nodes.iter().map(|node| node.config.client_address.to_string()).collect()
     }
 
-    /// A client with the nodes' own certificates.
+    /// Returns a client that uses the nodes' own certificates.
     ///
     /// # Errors
-    /// The certificates cannot be read.
+    /// Returns an error if the certificates cannot be read.
     pub fn client(&self) -> Result<Client, LocalError> {
         self.client_to(&self.endpoints())
     }
 
-    /// The same of one node alone.
+    /// Returns a client that connects to a single node.
     ///
     /// # Errors
-    /// As [`LocalCluster::client`].
+    /// Returns the same errors as [`LocalCluster::client`].
     pub fn client_of(&self, index: usize) -> Result<Client, LocalError> {
         self.client_to(&[self.nodes[index].config.client_address.to_string()])
     }
@@ -476,10 +480,10 @@ impl LocalCluster {
         Ok(Client::new(endpoints, options)?)
     }
 
-    /// Founds the cluster; one that is founded stays as it is.
+    /// Bootstraps the cluster. Does nothing if it is already bootstrapped.
     ///
     /// # Errors
-    /// No node answers.
+    /// Returns an error if no node responds.
     pub async fn bootstrap(&self, shards: u32) -> Result<(), LocalError> {
         let node = |node: &LocalNode| wire::Node {
             id: node.config.node,
@@ -492,10 +496,10 @@ impl LocalCluster {
 }
 
 impl Drop for LocalCluster {
-    /// Closes every node's standard input, which tells it to stop, and waits.
+    /// Closes every node's standard input, which makes it shut down, and waits for it to exit.
     fn drop(&mut self) {
         for index in 0..self.nodes.len() {
-            // One that stands still would not hear of it; one that has ended needs not.
+            // A suspended process would not notice the closed input. The error for an exited one is ignored.
             let _resumed = self.resume(index);
         }
         let mut children: Vec<Child> = self.nodes.iter_mut().filter_map(|node| node.child.take()).collect();
@@ -503,7 +507,7 @@ impl Drop for LocalCluster {
             drop(child.stdin.take());
         }
         for mut child in children {
-            // One that has already ended needs no waiting.
+            // An error only means that the process has already exited.
             let _result = child.wait();
         }
     }

@@ -1,39 +1,43 @@
-//! The time by which the logs of all groups can be cut at one moment.
+//! Log time: a clock by which the logs of all groups can be cut consistently at one point in time.
 //!
-//! Leaders' clocks differ. A cut by them alone could hold the credit of a transfer between shards without its debit: the payee's leader
-//! may have a clock that is behind. So each entry bears a **log time**: its leader's clock, or one nanosecond more than the latest log time
-//! that its node knows, whichever is later. A node knows those of the entries that it has applied, and nodes tell each other the latest
-//! one with every question and answer. Whatever follows from an entry, in whichever group's log, therefore bears a later time: a
+//! Leaders' clocks differ. A cut by wall clock alone could include the credit of a cross-shard transfer
+//! without its debit, if the clock of the payee's leader is behind. Each entry therefore carries a **log
+//! time**: the later of its leader's clock and one nanosecond after the latest log time that the node knows.
+//! A node knows the log times of the entries that it has applied, and nodes exchange their latest one with
+//! every request and response. Any effect of an entry, in any group's log, thus has a later time. This is a
 //! hybrid logical clock.
 //!
-//! **The cut.** An entry counts as late as the latest one up to it in its log. Of each log all entries up to a moment are taken: then, with
-//! each step of a transfer, the steps before it are there.
+//! **The cut.** An entry's effective time is the maximum log time up to and including it in its log. A cut
+//! takes all entries of each log up to a point in time, so each included step of a transfer has its preceding
+//! steps included too.
 //!
-//! Books know nothing of it: their stamps go by the leaders' clocks (`shard/books/time.rs`), which may be wrong for a while. A clock that is ahead
-//! is met by log times too, and stays in them until real time has come so far: moments in between cannot be told apart then.
+//! The ledger does not use log time: its timestamps come from the leaders' clocks (`shard/books/time.rs`),
+//! which may be temporarily wrong. A clock that runs ahead also advances log time, which stays ahead until
+//! real time catches up. Points in time within that interval cannot be distinguished.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// The behaviour from which on all nodes tell each other log times. Logs from before can be cut nowhere but at a backup.
+/// The first behaviour version in which all nodes exchange log times. Earlier logs can only be cut at a
+/// backup.
 pub const SINCE: u16 = 2;
 
-/// The latest log time that a node knows. Clones are one.
+/// The latest log time that a node knows. Clones share the same value.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct LogTime(Arc<AtomicU64>);
 
 impl LogTime {
-    /// An entry somewhere bears this time.
+    /// Records a log time observed on any entry.
     pub(crate) fn observe(&self, time: u64) {
         self.0.fetch_max(time, Ordering::AcqRel);
     }
 
-    /// The latest one known.
+    /// Returns the latest known log time.
     pub(crate) fn latest(&self) -> u64 {
         self.0.load(Ordering::Acquire)
     }
 
-    /// The time of an entry that is proposed while the clock shows `now`.
+    /// Returns the log time for an entry that is proposed at wall-clock time `now`.
     pub(crate) fn next(&self, now: u64) -> u64 {
         #[cfg(feature = "planted")]
         if fen_raft::mutations::is_injected(fen_raft::mutations::Bug::LogTimeOfClock) {
@@ -45,7 +49,7 @@ impl LogTime {
     }
 }
 
-/// Goes through one log and says up to where it belongs to a moment.
+/// Scans one log and finds the prefix that belongs to a point in time.
 #[derive(Clone, Copy, Debug)]
 pub struct Cut {
     until: u64,
@@ -53,12 +57,14 @@ pub struct Cut {
 }
 
 impl Cut {
-    /// At this moment, in nanoseconds since 1970; `latest` is the latest log time before the first entry that is asked for.
+    /// Creates a cut at `until`, in nanoseconds since the Unix epoch. `latest` is the latest log time before
+    /// the first entry that will be checked.
     pub fn new(until: u64, latest: u64) -> Self {
         Self { until, latest }
     }
 
-    /// Whether the next entry, which bears this time or 0, belongs to it. After one that does not, none does.
+    /// Returns whether the next entry, whose log time is `time` or 0, belongs to the cut. Once an entry is
+    /// excluded, so are all later ones.
     pub fn includes(&mut self, time: u64) -> bool {
         self.latest = self.latest.max(time);
         self.latest <= self.until
@@ -87,7 +93,7 @@ mod tests {
     fn log_time_barely_advances_until_real_time_catches_up() {
         const HOUR: u64 = 3_600_000_000_000;
         let times = LogTime::default();
-        // A leader whose clock is an hour ahead; then one whose clock is right.
+        // First a leader whose clock is an hour ahead, then one whose clock is correct.
         let mut last = times.next(2 * HOUR);
         for now in (HOUR..=2 * HOUR).step_by(1_000_000_000) {
             let next = times.next(now);

@@ -1,23 +1,24 @@
-//! What a node does beside its shards: finds the way to every shard's leader, and keeps the cluster as the directory wants it.
+//! A node's work outside its shards: routing to every shard's leader, and reconciling the cluster with the
+//! desired state in the directory.
 //!
-//! | module | does |
+//! | module | purpose |
 //! |---|---|
-//! | [`router`] | finds a shard's leader and asks it, wherever it is |
-//! | `reconciler` | carries out what the directory wants: members, products, day-ends, shard splits |
-//! | `crossing_driver` | takes the next step of transfers between shards |
-//! | `repair`, `indexes` | replaces damaged history from another member; feeds secondary indexes |
-//! | [`backup`], `log_archive` | backups and their way back; the continuous copy of all logs |
-//! | `standby` | follows another site's log archive, takes over from it, and shuts out the one whose place was taken |
-//! | `payer_texts` | what payers wrote in payment files, on every node until it is erased |
-//! | `customers` | the customer file, on every node |
-//! | `consoles` | who has logged in to the console, and the audit streams, told between nodes |
-//! | `last_hour`, `payment_latency` | remembers the last hour, for the console |
-//! | `clocks`, `log_notices`, `health`, `certificate_renewal` | watches clocks, peers, groups and certificates |
+//! | [`router`] | finds a shard's leader on any node and sends it requests |
+//! | `reconciler` | applies the directory's desired state: replicas, products, day-ends, shard splits |
+//! | `cross_shard_driver` | drives cross-shard transfers to their next step |
+//! | `repair`, `indexes` | replaces corrupt history from another replica; feeds secondary indexes |
+//! | [`backup`], `log_archive` | backup and restore; continuous archiving of all logs |
+//! | `standby` | replicates another site's log archive, performs failover, and fences the old primary |
+//! | `payer_texts` | remittance text from payment files, stored on every node until it is erased |
+//! | `customers` | customer records, stored on every node |
+//! | `consoles` | console logins and audit streams, shared between nodes |
+//! | `last_hour`, `payment_latency` | records the last hour's metrics for the console |
+//! | `clocks`, `log_notices`, `health`, `certificate_renewal` | monitors clocks, peers, groups and certificates |
 //! | `readiness` | decides whether this node should receive traffic |
-//! | `disk_room` | gives leaderships away while the disk is full |
-//! | `identity`, `stale_disk` | which folder and which start this is; keeps a node out that runs on an older copy of its disk |
-//! | `failed_commands` | tells the directory at which commands this node's members fail |
-//! | `member_check`, `upgrade`, `access` | what has to hold before members, versions and grants change |
+//! | `disk_space` | transfers leadership away while the disk is full |
+//! | `identity`, `stale_disk` | identifies the data directory and the current start; rejects a node that runs on a stale copy of its disk |
+//! | `failed_commands` | reports to the directory the commands on which this node's replicas fail |
+//! | `member_check`, `upgrade`, `access` | preconditions for changing replicas, versions and grants |
 
 pub(crate) mod access;
 pub mod backup;
@@ -68,37 +69,37 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long founding waits for nodes that are only just starting, and how often it asks them.
+/// How long bootstrapping waits for nodes that are still starting, and how often it polls them.
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(5);
 const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What the node's doors share.
+/// The state shared by a node's listeners.
 pub struct NodeContext {
-    /// This node.
+    /// This node's id.
     pub node: NodeId,
-    /// The way to every shard's leader.
+    /// The router to every shard's leader.
     pub router: Router,
     pub(crate) cluster: String,
     pub(crate) health: Health,
-    /// Who archives its logs, if anybody does.
+    /// The log archiver, if archiving is configured.
     pub(crate) archiver: Option<Archiver>,
     pub(crate) access: NodeAccess,
-    /// Who has logged in to the console by a link.
+    /// The users who logged in to the console with a link.
     pub(crate) logins: Arc<Logins>,
-    /// Where browsers find the console, once the door is open.
+    /// The console's URL, once the listener is running.
     pub(crate) console: OnceLock<String>,
-    /// Names, addresses and contacts.
+    /// Customer names, addresses and contact details.
     pub(crate) customers: Arc<CustomerStore>,
-    /// Where payment files lie that are submitted in the console.
+    /// The directory for payment files that are submitted in the console.
     pub(crate) files: PathBuf,
-    /// Rung when an operator wants it to start again.
+    /// Notified when an operator requests a restart.
     pub(crate) restart: tokio::sync::Notify,
-    /// The configuration that it would read then.
+    /// The configuration file that a restart would read.
     pub(crate) config_file: OnceLock<PathBuf>,
 }
 
 impl NodeContext {
-    /// How the node and its groups stand.
+    /// Returns the status of the node and its groups.
     pub fn status(&self) -> wire::StatusReply {
         let directory = self.router.directory();
         let proposers = self.router.proposers();
@@ -145,12 +146,13 @@ impl NodeContext {
         }
     }
 
-    /// The cluster's id, as 32 hexadecimal digits.
+    /// Returns the cluster id as 32 hexadecimal digits.
     pub(crate) fn cluster_id(&self) -> &str {
         &self.cluster
     }
 
-    /// Founds the cluster: the directory's group among all nodes, then the directory's first words.
+    /// Bootstraps the cluster: forms the directory group from all nodes, then writes the directory's initial
+    /// state.
     pub async fn bootstrap(&self, request: wire::InitRequest, deadline: Instant) -> Result<(), ServeError> {
         let reject = |reason: String| Err(ServeError::Rejected(reason));
         if !request.nodes.iter().any(|node| node.id == self.node.0) {
@@ -167,7 +169,7 @@ impl NodeContext {
                 "replicas: 3, or 5 where each shard is to outlive the loss of two nodes".to_owned(),
             );
         }
-        // An earlier release knows three, and cannot read of others.
+        // Earlier releases assume three replicas and cannot read any other count.
         let replicas = if request.replicas == SUPPORTED_REPLICA_COUNTS[0] { 0 } else { request.replicas };
         let members: Members = request
             .nodes
@@ -213,9 +215,10 @@ impl NodeContext {
             .collect();
         let change = DirectoryChange::Found { nodes, shards: request.shards, replicas };
         self.router.change(&change, deadline).await?;
-        // A new cluster has no earlier ways: it begins with the newest that all its nodes know.
+        // A new cluster has no old behaviour to preserve, so it starts with the newest version that all its
+        // nodes support.
         if self.upgrade(None, deadline).await.is_err() {
-            // One of them may only just be starting.
+            // One of the nodes may still be starting.
             let wait_deadline = deadline.min(Instant::now() + BOOTSTRAP_TIMEOUT);
             while Instant::now() < wait_deadline && self.releases().await.iter().any(|node| !node.fault.is_empty())
             {
@@ -228,7 +231,8 @@ impl NodeContext {
         self.wait_for_behaviour(self.router.latest_directory(deadline).await?.behaviour, deadline).await
     }
 
-    /// Waits until a version is in every shard's log: what came before that would go by the first rules, a loan for all its life.
+    /// Waits until a behaviour version is in every shard's log. Anything submitted earlier would follow the
+    /// first version's rules, and a loan would do so for its entire lifetime.
     async fn wait_for_behaviour(&self, version: u16, deadline: Instant) -> Result<(), ServeError> {
         let is_active =
             |directory: &Directory| directory.shards.iter().all(|shard| shard.behaviour >= version);
@@ -239,7 +243,7 @@ impl NodeContext {
         Err(ServeError::Unavailable(reason.to_owned()))
     }
 
-    /// Hands a group's leadership over.
+    /// Transfers a group's leadership.
     pub async fn transfer_leader(
         &self,
         group: GroupId,
@@ -256,14 +260,14 @@ impl NodeContext {
         self.router.request(group, &request, deadline).await.map(|_| ())
     }
 
-    /// Keeps a change of the directory; what follows from it is done by and by.
+    /// Commits a directory change. Its effects are applied asynchronously.
     pub async fn change(&self, change: &DirectoryChange, deadline: Instant) -> Result<(), ServeError> {
         self.router.change(change, deadline).await?;
         tracing::info!(?change, "an operator has changed what the cluster is to be");
         Ok(())
     }
 
-    /// What is still to be done until everything is as wanted.
+    /// Returns the steps that remain until the cluster reaches its desired state.
     pub async fn plan(&self, deadline: Instant) -> Result<wire::PlanReply, ServeError> {
         let response = self.router.request_directory(&PeerRequest::Plan, deadline).await?;
         peer_request::decode_message(response).map_err(ServeError::Unavailable)

@@ -1,6 +1,7 @@
-//! What a gateway asks of the node that leads a shard, and what it hears, in bytes for the way between two nodes.
+//! Requests from a gateway to the leader of a shard, their responses, and the wire encoding of both.
 //!
-//! `ask/reads.rs` has the questions that change nothing; the numbers here are of what nodes say to each other beside them.
+//! Read-only queries are defined in `ask/reads.rs`. The tags in this file belong to all other requests
+//! between nodes.
 
 mod reads;
 
@@ -15,111 +16,118 @@ use prost::Message;
 use reads::{BY_NAME_SINCE, NAMED_QUERY_TAG};
 use std::sync::Arc;
 
-/// One question to one shard, or to the directory.
+/// A request to one shard or to the cluster directory.
 #[derive(Clone, PartialEq, Debug)]
 pub enum PeerRequest {
-    /// Put a command into the log; answered by what the book answered, packed.
+    /// Appends a command to the log. The response is the book's packed result.
     Submit(PackedCommand),
-    /// One of the others, with who asks for it: for history. A release that does not know this never meets it, as callers are
-    /// named from a later behaviour on.
+    /// Wraps another request with its caller, for the audit history. Older releases never receive it, because
+    /// callers are recorded only from a later behaviour version.
     OnBehalfOf(CallerContext, Box<PeerRequest>),
-    /// A change of the directory, for the directory's group only; answered by nothing, or by the reason of a refusal.
+    /// Changes the cluster directory; directory group only. The response is empty, or the reason for a
+    /// rejection.
     Change(Bytes),
-    /// An order to the registry of payment files, for the directory's group only; answered by a
+    /// Sends a command to the payment file registry; directory group only. The response is a
     /// [`fen_book::batches::BatchReply`].
     Batch(Bytes),
-    /// The files of the registry; of the directory's group too. Answered by [`wire::BatchList`].
+    /// Lists the files in the registry; directory group only. The response is a [`wire::BatchList`].
     Batches(wire::BatchQuery),
-    /// Standing instructions; of the directory's group too. Answered by [`wire::StandingList`].
+    /// Lists standing instructions; directory group only. The response is a [`wire::StandingList`].
     StandingInstructions(wire::StandingQuery),
-    /// About what payers wrote, of the node itself, be it the leader or not; of the directory's group.
+    /// Accesses payers' remittance texts. Addressed to the directory group, and served by the receiving node
+    /// whether or not it is the leader.
     Texts(TextsRequest),
-    /// What the directory's leader is about to do; answered by [`wire::PlanReply`].
+    /// Requests the directory leader's planned actions. The response is a [`wire::PlanReply`].
     Plan,
-    /// Up to where the leader has applied, confirmed by a majority; answered by a little-endian `u64`.
+    /// Requests the leader's applied index, confirmed by a quorum. The response is a little-endian `u64`.
     ReadIndex,
-    /// Which versions the node knows, whether it leads or not; of the directory's group. Answered by [`wire::NodeRelease`].
+    /// Requests the versions that a node supports, whether or not it is the leader. Addressed to the
+    /// directory group. The response is a [`wire::NodeRelease`].
     Release,
-    /// How the node is and was, for the console, whether it leads or not; of the directory's group. Answered by
-    /// [`fen_api::report::NodeReport`]. A node of an earlier release refuses it.
+    /// Requests a node's current and past status for the console, whether or not it is the leader. Addressed
+    /// to the directory group. The response is a [`fen_api::report::NodeReport`]. Earlier releases reject it.
     Report,
-    /// What the console of one node asks that of another, in JSON, of the node itself; see `node/consoles.rs`. A node of an earlier
-    /// release refuses it.
+    /// A JSON request between the consoles of two nodes, served by the receiving node; see
+    /// `node/consoles.rs`. Earlier releases reject it.
     Console(Bytes),
-    /// What a node asks another about its customer file, of the node itself; see `node/customers.rs`. A node of an earlier release refuses it.
+    /// A request about a node's customer file, served by the receiving node; see `node/customers.rs`. Earlier
+    /// releases reject it.
     Customers(Bytes),
-    /// Whether the node has the shard, whether it leads or not; answered by nothing.
+    /// Checks that the node hosts the shard, whether or not it is the leader. The response is empty.
     HostsShard,
-    /// About the members of the group, for its leader.
+    /// A membership request, for the group's leader.
     Membership(MembershipRequest),
-    /// A batch with transfers that cross; see [`crate::shard::crossing::orders`]. Answered when all of them are decided.
+    /// Submits a batch that contains cross-shard transfers; see [`crate::shard::crossing::orders`]. The
+    /// response is sent once all of them are decided.
     CrossShard(Bytes),
-    /// A move for a snapshot of all shards, see `shard/snapshot.rs`; answered by nothing, by the directory's group with
-    /// [`wire::BackupPiece`].
+    /// One step of a snapshot of all shards; see `shard/snapshot.rs`. The response is empty, except that the
+    /// directory group returns a [`wire::BackupPiece`].
     Snapshot(wire::PictureRequest),
-    /// Entries of a log that a standby site follows, see `shard/machine/followed.rs`; answered by the place in it that the shard has reached then,
-    /// a little-endian `u64`, and where its feed ends.
+    /// Applies entries of a log that a standby site follows; see `shard/machine/followed.rs`. The response is
+    /// the position that the shard has reached in that log, as a little-endian `u64`, followed by the end of
+    /// its feed.
     Follow(Bytes),
-    /// A look into the books, by the leader once a majority has confirmed that it leads.
+    /// A linearizable read, served by the leader after a quorum confirms its leadership.
     Read(ShardQuestion),
-    /// A look into the books as this member has them: their age in milliseconds as a little-endian `u64`, then
-    /// the answer.
+    /// A possibly stale read of this replica's state. The response is the staleness in milliseconds, as a
+    /// little-endian `u64`, followed by the result.
     StaleRead(ShardQuestion),
-    /// The same, once this member has all that the leader had when it was asked; answered as [`Ask::Read`]. A node of an earlier
-    /// release refuses it.
+    /// A read served by this replica once it has caught up with the leader's state at request time. The
+    /// response is the same as for [`PeerRequest::Read`]. Earlier releases reject it.
     FollowerRead(ShardQuestion),
 }
 
-/// What concerns payers' texts, which lie on every node.
+/// A request about payers' remittance texts, which are stored on every node.
 #[derive(Clone, PartialEq, Debug)]
 pub enum TextsRequest {
-    /// Keeps a piece; answered by nothing.
+    /// Stores a chunk. The response is empty.
     Store(wire::TextsPiece),
-    /// Answered by [`wire::TextsPiece`].
+    /// Returns [`wire::TextsPiece`].
     Read(wire::TextsQuery),
-    /// Answered by [`wire::Ids`].
+    /// Returns [`wire::Ids`].
     List(wire::TextsQuery),
-    /// Answered by nothing.
+    /// Returns an empty response.
     Erase(wire::TextsQuery),
-    /// What the node keeps and what was erased there, by the names of its files: those behind one, a line each, or nothing where the
-    /// digest of all is this one. For a node that was away; one of an earlier release refuses it.
+    /// Lists the file names of the texts that the node stores or has erased, one per line, starting after the
+    /// given name. The response is empty if the digest of all names matches. Used by a node that was offline;
+    /// earlier releases reject it.
     Names(Digest, String),
 }
 
-/// A SHA-256.
+/// A SHA-256 digest.
 pub type Digest = [u8; 32];
 
-/// In whose name a peer asks.
+/// The caller on whose behalf a peer sends a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CallerContext {
-    /// As history names them.
+    /// The caller's name as recorded in history.
     pub caller: Arc<str>,
-    /// How many changes of grants the directory had where they were judged.
+    /// The number of grant changes that the cluster directory had applied when the caller was authorised.
     pub grants_version: u32,
 }
 
-/// What concerns a group's members.
+/// A request about a group's membership.
 #[derive(Clone, PartialEq, Debug)]
 pub enum MembershipRequest {
-    /// How the group stands; answered by [`wire::GroupStatus`].
+    /// Requests the group's status. The response is a [`wire::GroupStatus`].
     Status,
-    /// Adds a member without a vote, which catches up by and by.
+    /// Adds a non-voting replica, which catches up in the background.
     AddLearner(wire::Node),
-    /// Makes these nodes, members all, the voters; others leave.
+    /// Makes these existing replicas the voters, and removes the others.
     SetVoters(wire::NodeIds),
-    /// Hands the leadership over.
+    /// Transfers leadership.
     TransferLeadership(wire::NodeIds),
-    /// Lets go of members without a vote.
+    /// Removes non-voting replicas.
     RemoveLearners(wire::NodeIds),
 }
 
-/// The first byte of a near read; the read follows.
+/// The tag of a stale read. The query follows.
 const STALE_READ_TAG: u8 = 32;
-/// The first byte of a read of a member that has caught up; the read follows.
+/// The tag of a follower read. The query follows.
 const FOLLOWER_READ_TAG: u8 = 37;
-/// The first byte of entries that are followed.
+/// The tag of log entries for a standby site.
 const FOLLOW_TAG: u8 = 38;
-/// The first byte of a question or an answer that bears a log time; the time and all the rest follow.
+/// The tag of a request or response that carries a log time. The time follows, then the rest of the message.
 const LOG_TIME_TAG: u8 = 33;
 
 fn put_time(bytes: &mut BytesMut, log_time: Option<u64>) {
@@ -129,7 +137,7 @@ fn put_time(bytes: &mut BytesMut, log_time: Option<u64>) {
     }
 }
 
-/// The log time that a question or an answer bears, if it does, and the rest.
+/// Splits a request or response into its log time, if any, and the remaining bytes.
 pub(crate) fn take_time(mut bytes: Bytes) -> (Option<u64>, Bytes) {
     if bytes.first() != Some(&LOG_TIME_TAG) || bytes.len() < 9 {
         return (None, bytes);
@@ -139,18 +147,18 @@ pub(crate) fn take_time(mut bytes: Bytes) -> (Option<u64>, Bytes) {
     (Some(time), bytes)
 }
 
-/// Whether nodes that speak this protocol read a question that is written so.
+/// Returns whether nodes that use `protocol` can decode this encoded request.
 pub(crate) fn is_decodable_by(protocol: u16, request: &[u8]) -> bool {
     protocol >= BY_NAME_SINCE || !matches!(request, [NAMED_QUERY_TAG, ..] | [STALE_READ_TAG | FOLLOWER_READ_TAG, NAMED_QUERY_TAG, ..])
 }
 
 impl PeerRequest {
-    /// For the way to any node.
+    /// Encodes the request in a form that any node can decode.
     pub fn encode(&self) -> Bytes {
         self.encode_for(0, None)
     }
 
-    /// The same for a node that speaks this protocol, with the latest log time that the asker knows.
+    /// Encodes the request for a node that uses `protocol`, with the latest log time known to the sender.
     pub(crate) fn encode_for(&self, protocol: u16, log_time: Option<u64>) -> Bytes {
         let mut bytes = BytesMut::new();
         put_time(&mut bytes, log_time);
@@ -162,7 +170,7 @@ impl PeerRequest {
                 bytes.put_slice(&command.body);
             }
             Self::OnBehalfOf(CallerContext { caller, grants_version }, request) => {
-                // Longer names are not written.
+                // A name too long for one length byte is omitted.
                 let (length, request) = (u8::try_from(caller.len()).unwrap_or(0), request.encode());
                 bytes.reserve(6 + caller.len() + request.len());
                 bytes.put_u8(26);
@@ -232,7 +240,7 @@ impl PeerRequest {
         bytes.freeze()
     }
 
-    /// From the way.
+    /// Decodes a request.
     pub fn decode(mut bytes: Bytes) -> Result<Self, String> {
         if bytes.is_empty() {
             return Err("an empty question".to_owned());
@@ -302,17 +310,17 @@ fn put(bytes: &mut BytesMut, tag: u8, message: &impl Message) {
     message.encode(bytes).expect("a growing buffer has room");
 }
 
-/// A message from bytes.
+/// Decodes a protobuf message.
 pub fn decode_message<M: Message + Default>(bytes: Bytes) -> Result<M, String> {
     M::decode(bytes).map_err(|error| error.to_string())
 }
 
-/// An answer or its fault, for the way.
+/// Encodes a response or error.
 pub fn encode_response(response: &Result<Bytes, ServeError>) -> Bytes {
     encode_response_at(None, response)
 }
 
-/// The same with the latest log time that is known where it was given.
+/// Encodes a response or error with the latest log time known to the responding node.
 pub(crate) fn encode_response_at(log_time: Option<u64>, response: &Result<Bytes, ServeError>) -> Bytes {
     let mut bytes = BytesMut::new();
     put_time(&mut bytes, log_time);
@@ -331,7 +339,7 @@ pub(crate) fn encode_response_at(log_time: Option<u64>, response: &Result<Bytes,
             bytes.put_u8(3);
             bytes.put_slice(reason.as_bytes());
         }
-        // Only who bears a caller's name hears it, and knows it.
+        // Only nodes that send a caller's name receive this tag, and all of them can decode it.
         Err(ServeError::Forbidden(reason)) => {
             bytes.put_u8(6);
             bytes.put_slice(reason.as_bytes());
@@ -348,7 +356,7 @@ pub(crate) fn encode_response_at(log_time: Option<u64>, response: &Result<Bytes,
     bytes.freeze()
 }
 
-/// The reverse of [`encode_answer`].
+/// Decodes the output of [`encode_response`].
 pub fn decode_response(mut bytes: Bytes) -> Result<Bytes, ServeError> {
     let malformed = || ServeError::Unavailable("a peer's answer cannot be read".to_owned());
     if bytes.is_empty() {
@@ -451,7 +459,7 @@ mod tests {
         assert_eq!((timed.0, decode_response(timed.1)), (Some(78), Err(ServeError::Busy)));
         assert_eq!(take_time(PeerRequest::Plan.encode()).0, None);
         for tag in 0..=u8::MAX {
-            // Whatever comes, it is a question or refused.
+            // Arbitrary input is decoded or rejected, without a panic.
             let _decoded = PeerRequest::decode(Bytes::copy_from_slice(&[tag, 0xff, 0xff, 0xff]));
         }
         assert!(PeerRequest::decode(Bytes::from_static(&[STALE_READ_TAG, 1, 0, 0])).is_err(), "no command is taken for a read");

@@ -1,5 +1,5 @@
-//! A running node: one log, one directory, the shards that the directory gives it, and the two doors, for peers and for
-//! clients. Only here all layers are put together.
+//! A running node: one log, the cluster directory, the shards assigned to the node, and the peer and client
+//! listeners. This is the only module that wires all layers together.
 //!
 //! ```text
 //! clients -> gateway -> router -> proposer -> group -> log writer (one log) -> disk
@@ -48,14 +48,14 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-/// A running node. Stopped by [`Node::stop`]; dropped, it stops without waiting.
+/// A running node. Stop it with [`Node::stop`]; dropping it stops it without waiting.
 pub struct Node {
     context: Arc<NodeContext>,
     gateway: Gateway,
     failed: watch::Receiver<Option<String>>,
-    /// Why it takes part in nothing any more, once its disk is known to be an older copy.
+    /// The reason the node has stopped participating, once its disk is known to be a stale copy.
     stale: watch::Receiver<Option<String>>,
-    /// On its disk, as the log sees it.
+    /// The free space on the node's disk, as seen by the log.
     disk_space: DiskSpace,
     release: Release,
     changes: watch::Receiver<Arc<Directory>>,
@@ -66,26 +66,26 @@ pub struct Node {
     peer_listener: ListenerHandle,
 }
 
-/// The most that the log stages for one write.
+/// Maximum number of bytes that the log stages for one write.
 const STAGING_BYTES_MAX: usize = 8 << 20;
 
-/// How long a founder waits for the one before it.
+/// How long each bootstrap node waits for the one ranked before it.
 const BOOTSTRAP_STAGGER: Duration = Duration::from_secs(1);
 
-/// Between two attempts to copy another shard's books.
+/// Interval between attempts to copy another shard's ledger.
 const COPY_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Between two attempts to start a shard that could not be started: who has to help may not be there yet.
+/// Interval between attempts to start a shard that failed to start; a peer that it needs may not be up yet.
 const START_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Whether a shard could be started.
+/// The outcome of an attempt to start a shard.
 enum StartOutcome {
     Yes,
-    /// What it begins with is not there yet.
+    /// The shard's initial state is not available yet.
     NotYet,
 }
 
-/// What it takes to start a shard.
+/// The resources needed to start a shard.
 struct Builder {
     config: Config,
     environment: Environment,
@@ -97,15 +97,16 @@ struct Builder {
 }
 
 impl Node {
-    /// Starts a node from its configuration, with all that it held when it stopped.
+    /// Starts a node from its configuration and recovers its persisted state.
     pub async fn start(config: Config) -> Result<Self, NodeError> {
         let environment = Environment::machine(&config)?;
         Self::start_in(environment, config).await
     }
 
-    /// The same in any environment.
+    /// Starts a node in the given environment.
     ///
-    /// Boxed here, as [`Self::stop`] is: else all that a node does would be compiled once more in every program that starts one.
+    /// The future is boxed, as in [`Self::stop`]; otherwise the entire node would be compiled again in every
+    /// program that starts one.
     pub fn start_in(environment: Environment, config: Config) -> BoxFuture<'static, Result<Self, NodeError>> {
         Box::pin(Self::open(environment, config))
     }
@@ -138,7 +139,7 @@ impl Node {
         let inbox =
             Inbox::new(environment.disk.clone(), Path::new("incoming"), environment.executor.clone())?;
         let groups = Groups::new(inbox.clone(), Arc::new(router.clone()));
-        // Shards are stamped by the time that is compared with the others'.
+        // Shards take their timestamps from the clock that is compared with the peers' clocks.
         let environment = Environment { clock: Arc::new(router.clocks().clone()), ..environment };
         let machine = machine.with_log_time(router.clocks().log_time().clone());
         let builder = Builder { config, environment, log_writer, links, inbox, groups, router };
@@ -183,7 +184,7 @@ impl Node {
         );
         let disk_full_task = disk_space::watch(router.clone(), disk_space.clone());
         let failed_commands_task = failed_commands::watch(context.clone());
-        // Where nobody looks, nothing is remembered.
+        // Without a client listener, no history is sampled.
         let sampled_context = client_listener.as_ref().map(|_| context.clone());
         let (stale_tx, stale) = watch::channel(None);
         let (links, executor) = (builder.links.clone(), builder.environment.executor.clone());
@@ -223,23 +224,23 @@ impl Node {
         })
     }
 
-    /// What its doors share.
+    /// Returns the context shared by the node's listeners.
     pub fn context(&self) -> &Arc<NodeContext> {
         &self.context
     }
 
-    /// What clients call.
+    /// Returns the gateway that handles client calls.
     pub fn gateway(&self) -> &Gateway {
         &self.gateway
     }
 
-    /// Where clients reach it over the network, if they can.
+    /// Returns the client listener's address, if the node has one.
     pub fn client_address(&self) -> Option<SocketAddr> {
         self.client_listener.as_ref().map(|client_listener| client_listener.address)
     }
 
-    /// Goes on with what has changed in its configuration: certificates, and how much clients may take. The names of the parts that
-    /// count from the next start only.
+    /// Applies a changed configuration: certificates and client limits. Returns the names of the settings
+    /// that take effect only after a restart.
     pub fn reload(&self, config: Config) -> Vec<&'static str> {
         let before = self.settings.borrow().clone();
         if let Some(client_listener) = &self.client_listener {
@@ -250,17 +251,19 @@ impl Node {
         needs_restart
     }
 
-    /// From now on it refuses to start again while this configuration cannot be read: it would not come back.
+    /// Sets the configuration file used for restarts. The node rejects a restart while this file is
+    /// unreadable, because it would fail to come back.
     pub fn set_config_file(&self, config_file: std::path::PathBuf) {
         self.context.config_file.get_or_init(|| config_file);
     }
 
-    /// Waits until an operator wants the node to start again: [`Self::stop`] it, then start it with the program that is installed.
+    /// Waits until an operator requests a restart. The caller should then [`Self::stop`] the node and start
+    /// the installed binary.
     pub async fn restart_requested(&self) {
         self.context.restart.notified().await;
     }
 
-    /// Waits until the node can no longer go on, and says why.
+    /// Waits until the node fails fatally, and returns the reason.
     pub async fn failed(&self) -> String {
         let (mut failed, mut changes, mut stale) =
             (self.failed.clone(), self.changes.clone(), self.stale.clone());
@@ -275,13 +278,14 @@ impl Node {
         }
     }
 
-    /// Has others lead what this node leads, before it is stopped: so no payment waits for an election. Takes two seconds at most.
+    /// Transfers all leaderships to other nodes before a shutdown, so that no payment waits for an election.
+    /// Takes at most two seconds.
     pub async fn transfer_leaderships(&self) {
         leadership_transfer::transfer_all_leaderships(&self.context.router).await;
     }
 
-    /// Stops in order: no new calls, those under way get their answers, then the groups. What is durable stays. What waits
-    /// for room on a full disk is given up.
+    /// Shuts down gracefully: rejects new calls, completes those in flight, then stops the groups. Durable
+    /// data is kept. Writes that are waiting for disk space are aborted.
     pub fn stop(self) -> BoxFuture<'static, ()> {
         let Self { context, disk_space, client_listener, shard_supervisor, background_tasks, peer_listener, .. } = self;
         Box::pin(async move {
@@ -298,7 +302,7 @@ impl Node {
 }
 
 impl Builder {
-    /// Archives the logs, where the configuration says where to.
+    /// Creates the log archiver, if an archive is configured.
     fn archiver(&self, cluster: ClusterId) -> Option<Archiver> {
         let archive = self.config.archive.as_ref().zip(self.environment.archive.clone());
         archive.map(|(archive, disk)| {
@@ -307,7 +311,7 @@ impl Builder {
         })
     }
 
-    /// Who may do what, as this node's door asks.
+    /// Creates the access control for this node's client listener.
     fn access(&self, node: NodeId) -> Result<NodeAccess, NodeError> {
         Ok(match self.environment.listener {
             ClientListener::Network => {
@@ -330,8 +334,8 @@ impl Builder {
         }
     }
 
-    /// The directory says who the peers are. None of them is let in before it is read; none reaches its group here, and it asks for no vote,
-    /// before they were heard.
+    /// Starts the cluster directory, which lists the peers. No peer is accepted before it has been read.
+    /// Until the peers have been contacted, the group is unreachable on this node and does not request votes.
     async fn start_directory(
         &self,
         machine: DirectoryMachine,
@@ -355,7 +359,8 @@ impl Builder {
         SnapshotFetcher { router: &self.router, inbox: &self.inbox, executor: &self.environment.executor }
     }
 
-    /// Starts the shards that the directory gives this node, and stops those that it takes away, as it changes.
+    /// Watches the cluster directory, starting the shards assigned to this node and stopping those that are
+    /// removed.
     async fn supervise_shards(self, mut changes: watch::Receiver<Arc<Directory>>) {
         let mut failed = self.router.failures().changes();
         loop {
@@ -373,7 +378,7 @@ impl Builder {
             for shard in directory.groups().filter(|shard| is_assigned(shard)) {
                 let failures = self.router.failures().for_shard(shard.group);
                 failures.set_skip_list(directory.skipped_in(shard.group));
-                // It stopped at a command that is passed over by now: it opens again from its checkpoint.
+                // The replica halted at a command that is now skipped, so reopen it from its checkpoint.
                 if failures.can_restart()
                     && let Some(proposer) = self.router.proposer(GroupId(shard.group))
                 {
@@ -386,7 +391,7 @@ impl Builder {
                     if is_initialized || !self.makes_final_copy(shard, &directory) {
                         continue;
                     }
-                    // Its early copy makes way for the one that counts.
+                    // Replace its preliminary copy with the final one.
                     self.stop_shard(&proposer).await;
                 }
                 match Box::pin(self.start_shard(shard, &directory)).await {
@@ -398,7 +403,8 @@ impl Builder {
                     }
                 }
             }
-            // A member that stops may have to begin again at once: others may have stopped there before.
+            // A replica that halts may have to restart immediately, because other replicas may already have
+            // halted at the same command.
             let changed = async {
                 tokio::select! {
                     changed = changes.changed() => changed,
@@ -422,16 +428,17 @@ impl Builder {
         proposer.group().stop().await;
     }
 
-    /// Whether it is for this node now to make the copy that a further shard begins with.
+    /// Returns whether this node must now make the final copy that a new shard starts from.
     fn makes_final_copy(&self, shard: &ShardEntry, directory: &Directory) -> bool {
         let shard_split = directory.active_split().filter(|shard_split| shard_split.shard.group == shard.group);
         shard_split.is_some_and(|shard_split| shard_split.let_go_at.is_some())
             && shard.founders.first() == Some(&self.config.node)
     }
 
-    /// A further shard begins with a copy of another's books. Every member gets one early, while customers are served; so
-    /// little is left to be fetched when they wait, and the first founder makes the copy that counts. `false` where one cannot
-    /// be made yet, or not now.
+    /// Ensures that a new shard has its initial copy of the parent's ledger. Every replica fetches a
+    /// preliminary copy while customers are still served, so that little remains to fetch once they are
+    /// paused; the first bootstrap node then makes the final copy. Returns `false` if no copy can be made yet
+    /// or the attempt fails.
     async fn ensure_copy(&self, shard: &ShardEntry, directory: &Directory) -> Result<bool, NodeError> {
         let Some(shard_split) =
             directory.active_split().filter(|shard_split| shard_split.shard.group == shard.group)
@@ -453,7 +460,8 @@ impl Builder {
         } else {
             (0, SnapshotMark::default())
         };
-        // Once customers wait, the others get what they lack from the first founder.
+        // Once customers are paused, the other replicas get what they are missing from the first bootstrap
+        // node.
         if is_initialized || mark.position.is_none() && (has_any || shard_split.let_go_at.is_some()) {
             return Ok(true);
         }
@@ -521,13 +529,14 @@ impl Builder {
     }
 }
 
-/// A node's log, with all that its groups had in it.
+/// Opens the node's log and recovers the entries of all its groups.
 async fn open_log(
     environment: &Environment,
     config: &Config,
     (cluster, node): (ClusterId, NodeId),
 ) -> Result<LogWriter, NodeError> {
-    // The log's files bear the node's and the cluster's id, so that another's are never taken for its own.
+    // Log files carry the node id and cluster id, so that another node's files are never mistaken for this
+    // node's.
     let identity = u64::try_from(cluster.0 & u128::from(u64::MAX)).unwrap_or(0) ^ node.0.rotate_left(32);
     let cache_bytes = config.limits.cache_mb << 20;
     let segment_bytes = config.limits.segment_mb << 20;
@@ -543,8 +552,8 @@ async fn open_log(
     })
 }
 
-/// The first founder founds the group, so that no two stand for election at once; the others stand by, in case it is
-/// not there.
+/// Bootstraps the group on the first bootstrap node, so that two nodes do not start an election at once. The
+/// others wait their turn in case it is down.
 async fn bootstrap_staggered(group: ReplicationGroup<ShardMachine>, members: Members, rank: usize) {
     let delay = BOOTSTRAP_STAGGER.saturating_mul(u32::try_from(rank).unwrap_or(u32::MAX));
     let bootstrapped = group.wait_for(delay, |status| !status.voters.is_empty()).await;

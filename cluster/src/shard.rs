@@ -1,16 +1,16 @@
-//! One shard: the lowest layer of a node. It knows neither the directory nor the other nodes.
+//! A single shard: the lowest layer of a node. It has no knowledge of the cluster directory or other nodes.
 //!
-//! | module | holds |
+//! | module | responsibility |
 //! |---|---|
-//! | [`proposer`] | gathers commands into entry batches and proposes them to the group |
-//! | [`machine`] | applies the log's entries to the books, seals history, writes checkpoints |
-//! | [`books`] | accounts, transfers and history, and what is on its way to other shards |
-//! | [`crossing`] | the steps of a transfer from one shard to another |
-//! | [`passed_over`] | commands that fail an assertion, and how members agree to go on without one |
-//! | `new_ids` | ids of loans, receivables and decisions that the leader is about to take |
-//! | `reads` | answers questions, on the leader or on any member |
-//! | `slot_ownership` | whose customers the shard serves, after a split |
-//! | `snapshot`, [`vault`] | copies of the books for backups and new members; where the books lie on disk |
+//! | [`proposer`] | collects commands into entry batches and proposes them to the group |
+//! | [`machine`] | applies log entries to the ledger, seals history, writes checkpoints |
+//! | [`books`] | accounts, transfers, history and in-flight cross-shard transfers |
+//! | [`cross_shard_transfer`] | the steps of a cross-shard transfer |
+//! | [`skipped`] | commands that fail an assertion, and how replicas agree to skip them |
+//! | `new_ids` | ids of loans, receivables and decisions that the leader is about to accept |
+//! | `reads` | serves queries on the leader or on any replica |
+//! | `slot_ownership` | which customers the shard serves after a split |
+//! | `snapshot`, [`shard_folder`] | ledger copies for backups and new replicas; the ledger's on-disk location |
 
 pub mod books;
 pub(crate) mod caller;

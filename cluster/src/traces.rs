@@ -1,7 +1,10 @@
-//! What a node did for a call, as spans for `OpenTelemetry`: the call, and each group that it asked, with the node that led it.
+//! `OpenTelemetry` spans for the work that a node does for a call: the call itself, and each group queried,
+//! with its leader.
 //!
-//! Spans have a target of their own ([`TARGET`]), to which `fen start --traces` listens. Where nobody does, one costs a look at a flag.
-//! Names, places and outcomes go out; nothing of customers does. With the feature `traces` a call goes on with the caller's trace, by the header `traceparent`. Deliberately absent: what the leader on another node does meanwhile, for which there are figures.
+//! The spans have their own target ([`TARGET`]), to which `fen start --traces` subscribes. Without a
+//! subscriber, a span costs one flag check. Spans contain names, locations and outcomes, but no customer
+//! data. With the `traces` feature, a call continues the caller's trace from the `traceparent` header. Not
+//! traced, by design: the work of a leader on another node, which is covered by metrics.
 
 use axum::http::HeaderMap;
 use fen_api::problems::name;
@@ -12,14 +15,14 @@ use tracing::field::Empty;
 /// The target of all spans.
 pub const TARGET: &str = "fen_traces";
 
-/// A call of a client.
+/// Creates the span for a client call.
 pub(crate) fn call_span(call: &str, headers: &HeaderMap) -> Span {
     let span = tracing::info_span!(target: TARGET, "call", otel.name = call, otel.kind = "server", outcome = Empty, otel.status_code = Empty);
     link_to_parent(&span, headers);
     span
 }
 
-/// A call has its answer.
+/// Records the outcome of a call.
 pub(crate) fn record_outcome(call: &Span, outcome: &'static str) {
     call.record("outcome", outcome);
     if outcome == "unavailable" {
@@ -27,12 +30,12 @@ pub(crate) fn record_outcome(call: &Span, outcome: &'static str) {
     }
 }
 
-/// A question to a group's leader, wherever that is.
+/// Creates the span for a request to a group's leader, local or remote.
 pub(crate) fn group_span(group: GroupId) -> Span {
     tracing::info_span!(target: TARGET, "ask", otel.name = %name(group.0), otel.kind = "client", leader = Empty)
 }
 
-/// Who answered the question that is being asked.
+/// Records which leader served the current request.
 pub(crate) fn record_leader(leader: u64) {
     Span::current().record("leader", leader);
 }
@@ -40,7 +43,7 @@ pub(crate) fn record_leader(leader: u64) {
 #[cfg(not(feature = "traces"))]
 fn link_to_parent(_call: &Span, _headers: &HeaderMap) {}
 
-/// The call belongs to the trace that its headers name.
+/// Attaches the call to the trace named in its headers.
 #[cfg(feature = "traces")]
 fn link_to_parent(call: &Span, headers: &HeaderMap) {
     use opentelemetry::propagation::Extractor;
@@ -59,7 +62,7 @@ fn link_to_parent(call: &Span, headers: &HeaderMap) {
 
     if !call.is_disabled() {
         let parent = opentelemetry::global::get_text_map_propagator(|propagator| propagator.extract(&Headers(headers)));
-        // Where nobody collects spans, none has a parent.
+        // Setting the parent fails harmlessly if no span collector is installed.
         let _result = call.set_parent(parent);
     }
 }

@@ -1,4 +1,4 @@
-//! Grants on a running cluster: watched, put in force, and changed by two people.
+//! Grants on a running cluster: audit-only mode, enforcement, and changes under maker-checker approval.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -21,14 +21,14 @@ fn parse_principal(name: &str) -> Principal {
     name.parse().unwrap()
 }
 
-/// A client with a certificate of this name.
+/// Returns a client with a certificate for this name.
 pub(crate) fn client(test_cluster: &TestCluster, ca: &CertificateAuthority, name: &str) -> Client {
     let addresses: Vec<String> =
         test_cluster.configs.iter().map(|config| config.client_address.to_string()).collect();
     client_of(&addresses, ca, name)
 }
 
-/// The same for nodes at these addresses.
+/// Returns a client with a certificate for this name, for the nodes at these addresses.
 fn client_of(addresses: &[String], ca: &CertificateAuthority, name: &str) -> Client {
     let principal = parse_principal(name);
     let (key, signing_request) = request(&principal).unwrap();
@@ -102,7 +102,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     ] {
         access_request(&sun, grant(name, role, scope)).await.unwrap();
     }
-    // Watched: everybody goes on.
+    // In audit-only mode, every caller is still allowed.
     assert_eq!(post(&unknown_user, pay(1, BANK, anna, 10)).await, CreateTransferStatus::Created);
     assert!(access_request(&teller, Request::Close).await.unwrap_err().contains("not a security officer"));
     access_request(&sun, Request::Close).await.unwrap();
@@ -113,7 +113,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     };
     tokio::time::timeout(Duration::from_mins(1), enforced).await.expect("every node hears of it");
 
-    // What is granted goes on, and nothing else does.
+    // Granted operations still succeed; all others are rejected.
     assert_eq!(post(&teller, pay(2, BANK, anna, 5_000)).await, CreateTransferStatus::Created);
     for other in [&unknown_user, &sun] {
         let reason = expect_rejection(other.create_transfers(&[pay(3, BANK, anna, 1)])).await;
@@ -134,7 +134,8 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
             .contains("set_limits")
     );
 
-    // More than one may move alone waits, is released by who may move it, and is done once.
+    // An amount above the caller's limit waits for approval by a user with a sufficient limit, and is posted
+    // once.
     let large = pay(4, BANK, anna, 5_001);
     let rejection = expect_rejection(teller.create_transfers(&[large])).await;
     assert!(rejection.contains("fen approve 1"), "{rejection}");
@@ -149,7 +150,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     assert!(approve(&supervisor, pending).await.unwrap().contains("done before"));
     assert_eq!(post(&teller, large).await, CreateTransferStatus::Exists, "sent again it is known");
 
-    // Grants change by two.
+    // Grant changes need maker-checker approval.
     let new_grant = grant("clerk-2", Role::Reader, Scope::default());
     assert!(access_request(&sun, new_grant).await.unwrap_err().contains("fen approve 2"));
     let pending = proposals(&wu).await.pop().unwrap();
@@ -159,7 +160,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     let balance = reader.lookup_accounts(&[anna]).await.unwrap()[0].unwrap().credits_posted;
     assert_eq!(balance.get(), 10 + 5_000 + 5_001);
 
-    // History names who asked, and who let them.
+    // The history records both the caller and the approver.
     let mut feed = client(&test_cluster, &ca, "auditor").feed(wire::FeedRequest::default());
     let mut callers = Vec::new();
     while let Some(page) = feed.page().await.unwrap() {
@@ -174,7 +175,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     let expected = ["person/stranger", "person/clerk-1", "person/clerk-1, released by person/chief"];
     assert_eq!(callers, expected);
 
-    // Each node tells what it was asked.
+    // Each node reports the requests that it received.
     let mut lines = Vec::new();
     for config in &test_cluster.configs {
         let auditor = client_of(&[config.client_address.to_string()], &ca, "auditor");

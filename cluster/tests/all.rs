@@ -1,4 +1,5 @@
-//! All tests of this folder as one program: each program more is linked for seconds. One file alone: `cargo test -p fen-cluster --test all FILE::`.
+//! All tests in this directory, built as one binary because each extra binary takes seconds to link. To run
+//! one file: `cargo test -p fen-cluster --test all FILE::`.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 

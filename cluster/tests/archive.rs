@@ -1,5 +1,6 @@
-//! Three nodes archive their logs while payments go between two shards and a leader is lost; new clusters out of that stand where the first
-//! one stood at each moment: what was answered before is there, what was asked for after is not, and the books add up.
+//! Point-in-time restore. Three nodes archive their logs while payments cross two shards and a leader fails.
+//! Each restored cluster must match the original at the target time: payments acknowledged before it exist,
+//! payments sent after it do not, and the ledger balances.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -16,9 +17,9 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use test_cluster::{BANK, TestCluster, customer, pay};
 
 const CUSTOMERS: u64 = 40;
-/// Payments of one call.
+/// Payments per call.
 const BATCH: u64 = 5;
-/// Payments between two moments, at least.
+/// Minimum number of payments between two restore points.
 const PAYMENTS_BETWEEN_POINTS: u64 = 100;
 const TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -28,14 +29,14 @@ fn now() -> u64 {
 
 fn ignore_progress(_progress: Progress) {}
 
-/// The payment with this number, between customers of any two shards.
+/// Returns the payment with this number, between customers on any two shards.
 fn payment(number: u64) -> Transfer {
     let (debit, credit) = (number % CUSTOMERS, (number * 7 + 1) % CUSTOMERS);
     let credit = if credit == debit { (credit + 1) % CUSTOMERS } else { credit };
     pay(u128::from(1_000 + number), customer(debit + 1), customer(credit + 1), 1)
 }
 
-/// A call: its first payment, when it was sent, and when it was answered.
+/// A call: its first payment number, its send time and its response time.
 type Call = (u64, u64, u64);
 
 #[derive(Default)]
@@ -57,7 +58,7 @@ async fn send_payments(client: Client, load: Arc<Load>) {
     }
 }
 
-/// Waits until something is so.
+/// Waits until a condition holds.
 async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool) {
     let waiting = async {
         while !condition().await {
@@ -67,7 +68,7 @@ async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool)
     tokio::time::timeout(TIMEOUT, waiting).await.unwrap_or_else(|_elapsed| panic!("{description}"));
 }
 
-/// Waits for some more payments, and says when that is.
+/// Waits for some more payments and returns the current time.
 async fn wait_for_payments(load: &Load) -> u64 {
     let calls = || u64::try_from(load.calls.lock().unwrap().len()).unwrap();
     let enough = calls() + PAYMENTS_BETWEEN_POINTS / BATCH;
@@ -94,7 +95,7 @@ async fn bootstrap(archive: &Path) -> TestCluster {
             config.archive = Some(archive.clone());
         }
     };
-    // Checkpoints and cuts of the log all the time.
+    // Forces frequent checkpoints and log purges.
     let limits = Limits { replay_mb: 1, kept_entries: 1, ..Limits::default() };
     let test_cluster = TestCluster::start_uninitialised(Vec::new(), None, &limits, archived).await;
     let entries = test_cluster.configs.iter().map(|config| wire::Node {
@@ -106,7 +107,7 @@ async fn bootstrap(archive: &Path) -> TestCluster {
     test_cluster
 }
 
-/// A new cluster as the first one was at a moment.
+/// Restores a new cluster to the state of the original at a point in time.
 async fn restored(backups: &Path, restore_point: &RestorePoint) -> TestCluster {
     let restore = |configs: &mut [Config]| {
         for config in configs.iter_mut() {
@@ -163,10 +164,10 @@ async fn point_in_time_restore_is_consistent() {
     wait_until("the logs are archived", async || span(false).ranges[0].1 > last).await;
     let RestorableSpan { ranges: spans, corrupt, .. } = span(true);
     assert!(spans.len() == 1 && spans[0].0 > before && corrupt.is_empty(), "{spans:?} {corrupt:?}");
-    // A folder that is not mounted is no archive without logs.
+    // An unmounted directory is an error, not an empty archive.
     let unmounted = backup::span(backups.path(), &archive.path().join("away"), false);
     assert!(matches!(unmounted, Err(backup::BackupError::File { .. })), "{unmounted:?}");
-    // No moment before the backup, and none that has yet to come.
+    // Times before the backup or in the future cannot be restored.
     let at = |nanoseconds| RestorePoint { nanoseconds, archive: archive.path().to_owned() };
     let restore_error = |restore_point| {
         let configs = [Config { cluster: "feed".to_owned(), ..test_cluster.configs[0].clone() }];

@@ -1,5 +1,5 @@
-//! A backup of three nodes under load, and a new cluster out of it: what was answered before is there, nothing is there
-//! twice, and what was on its way between shards comes to its end.
+//! Backs up three nodes under load and restores a new cluster: payments acknowledged before the backup exist,
+//! nothing is duplicated, and in-flight cross-shard transfers complete.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -18,7 +18,7 @@ use test_cluster::{BANK, TestCluster, customer, pay};
 
 const SHARDS: u32 = 3;
 const CUSTOMERS: u64 = 40;
-/// Payments of one call, and how many there are at most: a slow machine need not send them all again.
+/// Payments per call. The total is capped so that a slow machine does not have to resend too many.
 const BATCH: u64 = 10;
 const PAYMENTS_MAX: u64 = 4_000;
 
@@ -26,7 +26,8 @@ fn limits() -> Limits {
     Limits { replay_mb: 1, ..Limits::default() }
 }
 
-/// The payment with this number: between customers of any two shards, every seventh of them only reserved.
+/// Returns the payment with this number, between customers on any two shards. Every seventh is a pending
+/// transfer.
 fn payment(number: u64) -> Transfer {
     let (debit, credit) = (number % CUSTOMERS, (number * 7 + 1) % CUSTOMERS);
     let credit = if credit == debit { (credit + 1) % CUSTOMERS } else { credit };
@@ -37,7 +38,7 @@ fn payment(number: u64) -> Transfer {
     plain
 }
 
-/// Everybody who pays, and what came of it.
+/// State and results shared by the paying tasks.
 struct Load {
     stop: AtomicBool,
     /// All payments below this number may have been sent.
@@ -66,7 +67,7 @@ async fn balances(test_cluster: &TestCluster) -> Vec<(u128, u128, u128, u128)> {
     accounts.into_iter().map(|account| totals(account.unwrap())).collect()
 }
 
-/// Waits until the cluster finds nothing wrong: while a step between shards is due, it says so.
+/// Waits until verification passes. It reports errors while a cross-shard step is outstanding.
 async fn assert_consistent(client: &Client) {
     let consistent = async {
         loop {
@@ -92,7 +93,7 @@ async fn backup_under_load_is_consistent_and_restorable() {
     let test_cluster = TestCluster::bootstrap_with(SHARDS, None, &limits()).await;
     let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
     test_cluster.open(&[&[BANK][..], &customers].concat()).await;
-    // They never pay: their pages are fetched once.
+    // These accounts never change, so their pages are fetched only once.
     let idle: Vec<_> = (1_000..5_000).map(customer).collect();
     test_cluster.open(&idle).await;
     let fund = |number: u64| pay(u128::from(number), BANK, customer(number), 1_000_000);
@@ -111,7 +112,7 @@ async fn backup_under_load_is_consistent_and_restorable() {
     let report = backup::take_checked(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
     assert!(report.is_checked && report.errors.is_empty(), "{report:?}");
     let (last, incremental_progress) = (report.name, report.progress);
-    // The books are added up while payments go on.
+    // The ledger is verified while payments continue.
     let reply = test_cluster.client.verify(&|_loans| {}).await.unwrap();
     let same_cluster = reply.members.iter().flat_map(|replica| &replica.faults);
     assert_eq!(reply.faults.iter().chain(same_cluster).collect::<Vec<_>>(), Vec::<&String>::new());
@@ -122,7 +123,7 @@ async fn backup_under_load_is_consistent_and_restorable() {
     assert!(first != last && full_progress.bytes_fetched > 0, "{first} {last}");
     assert!(incremental_progress.bytes_done == incremental_progress.bytes && incremental_progress.bytes_fetched < incremental_progress.bytes, "{incremental_progress:?}");
 
-    // The same cluster's id, or a folder in use: refused with the repair.
+    // Reusing the cluster id or a data directory in use is rejected, and the error gives the remedy.
     let mut same_cluster = test_cluster.configs.clone();
     assert!(restore(directory.path(), &mut same_cluster).unwrap_err().to_string().contains("an id of its own"));
     let restored_cluster = |configs: &mut [Config]| {
@@ -140,7 +141,7 @@ async fn backup_under_load_is_consistent_and_restorable() {
         let found = restored_cluster.client.lookup_transfers(chunk).await.unwrap();
         assert!(found.iter().all(Option::is_some), "what was answered before the backup is in it");
     }
-    // Sent once more, all payments come to what the first cluster has: none was lost, none counts twice.
+    // After all payments are resent, the balances match the original cluster: none was lost or counted twice.
     let all: Vec<Transfer> = (0..load.sent.load(Ordering::Relaxed)).map(payment).collect();
     for chunk in all.chunks(500) {
         for outcome in restored_cluster.client.create_transfers(chunk).await.unwrap() {
@@ -185,7 +186,7 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
     assert!(progress.bytes_fetched > 0);
     restore(directory.path(), &mut configs).unwrap();
 
-    // Encrypted from the next one on: nobody opens it, or goes on without, who has no key.
+    // From the next backup on the directory is encrypted: restoring or adding a backup requires the key.
     let (key, newer, newest) = ("5a".repeat(32), "6b".repeat(32), "7c".repeat(32));
     let encrypted_with = |keys: &[&str]| {
         let keys = backup::Keys::read(&keys.join("\n")).unwrap();
@@ -201,7 +202,7 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
     assert!(error.to_string().contains("are encrypted"), "{error}");
     backup::restore(encrypted(), None, &configs, None, &ignore_progress).unwrap();
 
-    // A new key alone opens all of the last backup once all was read.
+    // After a backup that reads everything, the new key alone can restore it.
     let both = || encrypted_with(&[&newer, &key]);
     backup::take(&test_cluster.client, both(), false, &ignore_progress).await.unwrap();
     let error = backup::take(&test_cluster.client, encrypted_with(&[&newer]), false, &ignore_progress).await.unwrap_err();
@@ -209,7 +210,7 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
     backup::take(&test_cluster.client, both(), true, &ignore_progress).await.unwrap();
     configs[0].data = target.path().join("newer");
     backup::restore(encrypted_with(&[&newer]), None, &configs, None, &ignore_progress).unwrap();
-    // Whatever lies there under a key that is gone, a backup that is taken can be restored.
+    // A new backup is restorable even if the directory holds files encrypted with a lost key.
     std::fs::remove_dir_all(directory.path().join("contents")).unwrap();
     backup::take(&test_cluster.client, encrypted_with(&[&newest]), false, &ignore_progress).await.unwrap();
     configs[0].data = target.path().join("newest");

@@ -1,4 +1,4 @@
-//! Three whole nodes in this process, called by the client over gRPC.
+//! Three complete nodes in this process, called by the client over gRPC.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -70,7 +70,7 @@ async fn balances_survive_failovers_and_full_restart() {
     assert_eq!(entries.iter().map(|entry| entry.id.get()).collect::<Vec<_>>(), [11, 22, 33]);
 }
 
-/// Members that do not lead add them up, and one that is gone keeps nobody waiting.
+/// Followers calculate the totals, and a replica that is down does not block the query.
 #[tokio::test(flavor = "multi_thread")]
 async fn trial_balance_includes_every_acknowledged_payment() {
     let mut test_cluster = TestCluster::bootstrap(1, None).await;
@@ -97,7 +97,7 @@ async fn batched_clients_each_get_their_own_result() {
         let client = test_cluster.client.clone();
         tasks.push(tokio::spawn(async move {
             for payment in 0..50 {
-                // An open chain of one client is refused, and never swallows another's transfer.
+                // One client's open chain is rejected and never absorbs another client's transfer.
                 let chained = Transfer { flags: TransferFlags::LINKED, ..pay(1, BANK, id, 5) };
                 let status = post(&client, chained).await;
                 assert_eq!(status, CreateTransferStatus::LinkedEventChainOpen);
@@ -176,7 +176,7 @@ async fn checkpoints_purge_the_log_and_lagging_replica_gets_a_snapshot() {
     let lagging_last_index = test_cluster.shard_status(lagging).last_index;
     test_cluster.stop(lagging).await;
     let mut id = 0;
-    // More than one chunk of the journal, so that segments travel too.
+    // Writes more than one journal chunk, so that segments are transferred too.
     for _batch in 0..10 {
         let batch: Vec<Transfer> = (id + 1..=id + 8_000).map(|id| pay(id, BANK, anna, 1)).collect();
         id += 8_000;
@@ -184,7 +184,8 @@ async fn checkpoints_purge_the_log_and_lagging_replica_gets_a_snapshot() {
         assert!(outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created));
     }
     let leader = test_cluster.leader_of(1).unwrap();
-    // What is asked again makes the log grow and nothing else, until a checkpoint has freed what the late member lacks.
+    // Retries grow only the log. Repeat them until a checkpoint has purged the entries that the lagging
+    // replica is missing.
     let retry: Vec<Transfer> = (1..=8_000).map(|id| pay(id, BANK, anna, 1)).collect();
     while test_cluster.shard_status(leader).purged_index <= lagging_last_index {
         let outcomes = test_cluster.client.create_transfers(&retry).await.unwrap();
@@ -193,7 +194,7 @@ async fn checkpoints_purge_the_log_and_lagging_replica_gets_a_snapshot() {
     test_cluster.start(lagging).await;
     let other = (0..3).find(|index| *index != lagging && *index != leader).unwrap();
     test_cluster.stop(other).await;
-    // The late member is needed for a majority now: an answer means that it has caught up.
+    // The lagging replica is now needed for a quorum, so a response means that it has caught up.
     assert_eq!(post(&test_cluster.client, pay(id + 1, anna, baker, 5)).await, CreateTransferStatus::Created);
     let current_file = test_cluster.configs[lagging].data.join("shards/1/CURRENT");
     assert!(current_file.exists(), "it got a snapshot, once or more often, and not entry by entry");
@@ -263,7 +264,7 @@ async fn full_disk_rejects_writes_serves_reads_and_recovers() {
     assert!(verified.faults.is_empty(), "{:?}", verified.faults);
 }
 
-/// More than the machine takes in before it waits for room.
+/// Sends more writes than the state machine accepts before it waits for disk space.
 #[tokio::test(flavor = "multi_thread")]
 async fn writes_blocked_on_full_disks_do_not_block_reads() {
     let disks: Vec<Arc<MemoryDisk>> = (0..3).map(|_| Arc::default()).collect();
@@ -295,7 +296,7 @@ async fn node_with_full_disk_forwards_to_other_nodes() {
     test_cluster.open(&[BANK, anna]).await;
     let full = (test_cluster.leader_of(1).unwrap() + 1) % 3;
     test_cluster.disks[full].set_capacity(Some(test_cluster.disks[full].used_bytes()));
-    // More than its log has in reserve.
+    // Writes more than the node's log has preallocated.
     for batch in 0..12_u128 {
         let transfers: Vec<Transfer> =
             (batch * 8_000 + 1..=(batch + 1) * 8_000).map(|id| pay(id, BANK, anna, 1)).collect();
@@ -338,7 +339,7 @@ async fn grpc_health_and_reflection_are_served() {
     }
 }
 
-/// Waits until all three members of the shard have one digest, and nothing is wrong with any.
+/// Waits until all three replicas of the shard have the same digest and report no errors.
 async fn wait_until_healthy(test_cluster: &TestCluster) {
     let healthy = async {
         loop {
@@ -352,7 +353,7 @@ async fn wait_until_healthy(test_cluster: &TestCluster) {
     tokio::time::timeout(Duration::from_secs(30), healthy).await.expect("all members have one digest");
 }
 
-/// Turns a bit in the middle of the first segment.
+/// Flips a bit in the middle of the first segment.
 fn flip_bit(directory: &Path) -> PathBuf {
     let files = std::fs::read_dir(directory).unwrap().map(|file| file.unwrap().path());
     let mut files: Vec<PathBuf> =
@@ -401,21 +402,22 @@ async fn corrupt_pages_and_segments_are_repaired_from_other_replicas() {
         }
     };
     tokio::time::timeout(Duration::from_secs(30), repaired).await.expect("the segment is repaired");
-    // Now the pages: the books cannot be opened, and come whole; the segment that is sound is taken along.
+    // Next, corrupt the pages: the ledger cannot be opened and is fetched in full. The intact segment is
+    // reused.
     test_cluster.stop(victim).await;
     let pages = std::fs::read(shard_dir.join("0/checkpoint/pages")).unwrap();
     std::fs::write(shard_dir.join("0/checkpoint/pages"), vec![7; pages.len()]).unwrap();
     test_cluster.start(victim).await;
     wait_until_healthy(&test_cluster).await;
-    // Damage that is met while a command is applied: the command waits until the segment is repaired.
+    // Corruption found while applying a command: the command waits until the segment is repaired.
     flip_bit(&shard_dir.join("journal"));
     for batch in &batches {
         let retry = test_cluster.client.create_transfers(batch).await.unwrap();
         assert!(retry.iter().all(|outcome| outcome.status == CreateTransferStatus::Exists));
     }
     wait_until_healthy(&test_cluster).await;
-    // What is no damage is left to the operator: the books stay where they are. On a busy machine the member may have been
-    // sent a snapshot once more, so that they are a folder further.
+    // Errors other than corruption are left to the operator, and the ledger files are not touched. On a busy
+    // machine the replica may have received another snapshot, which moves the ledger to the next directory.
     test_cluster.stop(victim).await;
     let last = (1..100).find(|number: &u32| !shard_dir.join((number + 1).to_string()).exists()).unwrap();
     let (current, next) = (shard_dir.join(last.to_string()), shard_dir.join((last + 1).to_string()));
@@ -437,7 +439,7 @@ async fn corrupt_pages_and_segments_are_repaired_from_other_replicas() {
 async fn client_fails_over_from_hung_node_within_a_second() {
     let test_cluster = TestCluster::bootstrap(1, None).await;
     test_cluster.open(&[BANK, customer(1)]).await;
-    // It takes connections in and never says a word.
+    // This listener accepts connections but never responds.
     let unresponsive = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let addresses =
         [unresponsive.local_addr().unwrap().to_string(), test_cluster.configs[0].client_address.to_string()];

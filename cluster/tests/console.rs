@@ -1,4 +1,4 @@
-//! The console of a running cluster: it does what the person who is logged in may do, and nothing else.
+//! The console of a running cluster allows exactly what the logged-in user is authorised to do.
 
 use crate::access::{access_request, client, grant};
 use crate::test_cluster::{BANK, TestCluster, customer};
@@ -13,7 +13,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// A browser at one address, with its cookies.
+/// A minimal browser for one address, with its cookies.
 struct Browser {
     address: String,
     cookies: BTreeMap<String, String>,
@@ -26,7 +26,7 @@ struct Page {
 }
 
 impl Browser {
-    /// Follows the link that a node makes for the holder of a certificate.
+    /// Logs in by following the link that a node issues to a certificate holder.
     async fn log_in(client: &Client) -> Self {
         let Ok(AccessReply::Link { url }) = access_request(client, Request::Link).await else { panic!("no link") };
         let (address, path) = url.strip_prefix("http://").unwrap().split_once('/').unwrap();
@@ -63,7 +63,7 @@ impl Browser {
         self.send(&format!("GET {path}"), "").await
     }
 
-    /// Looks at a page until it says this.
+    /// Polls a page until it contains the text.
     async fn wait_for_text(&mut self, path: &str, expected: &str) {
         let polling = async {
             while !self.open(path).await.text.contains(expected) {
@@ -74,7 +74,7 @@ impl Browser {
         assert!(found.is_ok(), "'{expected}' never stands in {}", self.open(path).await.text);
     }
 
-    /// Sends a form with the token that stands on the nodes' page.
+    /// Submits a form with the CSRF token from the nodes page.
     async fn post(&mut self, path: &str, fields: &str) -> Page {
         let page = self.open("/console/nodes").await.text;
         let token =
@@ -119,7 +119,7 @@ async fn console_enforces_user_permissions() {
     };
     tokio::time::timeout(Duration::from_mins(1), enforced).await.expect("every node hears of it");
 
-    // The operator sees that all is well, and hands the leadership over.
+    // The operator sees a healthy cluster and transfers leadership.
     let mut operator = Browser::log_in(&operator).await;
     operator.wait_for_text("/console/", "All is well").await;
     let leader = test_cluster.leader_of(1).unwrap();
@@ -132,7 +132,7 @@ async fn console_enforces_user_permissions() {
     );
     operator.wait_for_text("/console/events?kind=order", "is to lead (by person/op)").await;
 
-    // A clerk is not offered that, and refused all the same.
+    // A teller is not offered that action, and a direct request is rejected.
     let mut teller = Browser::log_in(&teller).await;
     let nodes = teller.open("/console/nodes").await.text;
     assert!(nodes.contains("person/clerk-1") && !nodes.contains("/console/nodes/drain"), "{nodes}");
@@ -140,7 +140,7 @@ async fn console_enforces_user_permissions() {
     assert!(rejected.status == 403 && rejected.text.contains("lacks the role operator"), "{}", rejected.text);
     assert_eq!(teller.open("/console/events").await.status, 403);
 
-    // Every node knows a login that another one made, and tells the calls of all.
+    // Every node accepts a session created by another node, and lists the audit records of all nodes.
     let officer = Browser::log_in(&sun).await;
     for config in &test_cluster.configs {
         let address = config.clients.console_address.unwrap().to_string();
@@ -148,7 +148,7 @@ async fn console_enforces_user_permissions() {
         other_browser.wait_for_text("/console/audit?who=clerk-1", "lacks the role operator").await;
     }
 
-    // Nobody else gets in, and a lost node is told first.
+    // Unauthenticated users cannot get in, and a failed node is reported first.
     let mut anonymous = Browser { address: teller.address.clone(), cookies: BTreeMap::new() };
     assert!(anonymous.open("/console/nodes").await.head.contains("location: /console/login"));
     assert!(anonymous.open("/").await.head.contains("location: /console/"));

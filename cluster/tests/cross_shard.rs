@@ -1,4 +1,4 @@
-//! Transfers between shards, over three whole nodes, while the nodes that lead go away in mid-step.
+//! Tests cross-shard transfers on three full nodes, including leader crashes in the middle of a step.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -28,7 +28,7 @@ use test_cluster::{BANK, CNY, TestCluster, customer, pay_until_stopped, pay, pos
 const SHARDS: u32 = 3;
 const CUSTOMERS: u64 = 24;
 
-/// Everybody has a thousand.
+/// Starts a cluster in which every customer has a balance of 1,000.
 async fn funded_cluster() -> TestCluster {
     let limits = Limits { replay_mb: 1, ..Limits::default() };
     let test_cluster = TestCluster::bootstrap_with(SHARDS, None, &limits).await;
@@ -42,7 +42,7 @@ async fn funded_cluster() -> TestCluster {
     test_cluster
 }
 
-/// Waits until nothing is in flight, then adds up every clearing account over all shards.
+/// Waits until no transfer is in flight and every clearing account nets to zero across all shards.
 async fn wait_for_clearing(client: &Client) {
     let pairs =
         (1..=SHARDS).flat_map(|one| (1..=SHARDS).filter_map(move |other| clearing_account(one, other, CNY)));
@@ -102,7 +102,7 @@ async fn cross_shard_transfer_behaves_like_a_local_one() {
     wait_for_clearing(client).await;
     assert_history_has_no_duplicates(client, &batch).await;
 
-    // The payee sees who has paid him, under the id that the payer knows.
+    // The payee's statement shows the payer, under the same transfer id that the payer sees.
     let (anna, bea) = cross_shard_pair();
     let paid = Transfer { user_data_64: 9, ..pay(5_000, anna, bea, 1) };
     assert_eq!(post(client, paid).await, Status::Created);
@@ -121,7 +121,7 @@ async fn cross_shard_transfer_behaves_like_a_local_one() {
         assert_eq!(client.account_transfers(&filter).await.unwrap(), [line]);
     }
 
-    // What crosses is refused as it would be at home, and stays refused.
+    // A cross-shard transfer is rejected with the same status as a local one, and a retry is rejected too.
     assert_eq!(post(client, pay(6_000, anna, bea, 100_000)).await, Status::ExceedsCredits);
     assert_eq!(post(client, pay(6_000, anna, bea, 100_000)).await, Status::IdAlreadyFailed);
     let missing_account = fen_book::AccountId::new(bea.get() + 1);
@@ -158,8 +158,8 @@ async fn cross_shard_transfer_behaves_like_a_local_one() {
     assert!(found.crossed > 50, "{} of 200 have crossed", found.crossed);
 }
 
-/// Sums count a transfer between shards once; searches and exports tell every record of every shard once; and each
-/// record is proved against its shard's head.
+/// Checks that turnover counts a cross-shard transfer once, that searches and exports return every record of
+/// every shard once, and that records can be proved against their shard's tree head.
 async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
     let paid = CUSTOMERS + u64::try_from(batch.len()).unwrap();
     let moved = u128::from(CUSTOMERS) * 1_000 + 3 * u128::try_from(batch.len()).unwrap();
@@ -231,7 +231,7 @@ async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
     }
 }
 
-/// Where a customer is. As a cluster is founded, the k-th shard begins at slot 4,096 k / shards.
+/// Returns a customer's shard. In a newly bootstrapped cluster, shard k starts at slot 4,096 k / shards.
 fn shard_of(account: AccountId) -> u32 {
     match home(account) {
         Home::Slot(slot) => ((u32::from(slot.number()) + 1) * SHARDS - 1) / u32::from(SLOTS),
@@ -239,7 +239,7 @@ fn shard_of(account: AccountId) -> u32 {
     }
 }
 
-/// Two customers on different shards.
+/// Returns two customers on different shards.
 fn cross_shard_pair() -> (AccountId, AccountId) {
     let anna = customer(1);
     let bea = (2..=CUSTOMERS).map(customer).find(|other| shard_of(*other) != shard_of(anna));
@@ -272,7 +272,8 @@ async fn cross_shard_receivable_parts_follow_single_shard_rules() {
     assert_status(execute(claim.clone()).await, "created");
     assert_status(part("sell", 500, [holder, buyer], price).await, "created");
 
-    // Who is blocked pays with nothing; what was done before is answered as it was.
+    // A blocked customer cannot pay by any means. A retry of an earlier operation returns its original
+    // result.
     assert_status(state(holder, "blocked").await, "created");
     assert_status(part("pass", 501, [holder, buyer], "").await, "customer_may_not_pay");
     assert_status(part("sell", 502, [holder, buyer], price).await, "customer_may_not_pay");
@@ -285,7 +286,7 @@ async fn cross_shard_receivable_parts_follow_single_shard_rules() {
     assert_status(state(closed_customer, "closed").await, "created");
     assert_status(part("pass", 503, [holder, closed_customer], "").await, "customer_is_closed");
 
-    // A sale goes back whole, or not at all.
+    // A sale is reversed atomically or not at all.
     let reversal = reversal_id(TransferId::new(500));
     let partial_reversal = Transfer { id: reversal, user_data_128: 500, ..pay(0, holder, buyer, 9) };
     assert_eq!(post(client, partial_reversal).await, Status::TakesBackAPart);
@@ -295,7 +296,7 @@ async fn cross_shard_receivable_parts_follow_single_shard_rules() {
     assert_eq!(chain[1].status, Status::TakesBackAPart);
     let receipts = client.create_transfers_with_balances(&[partial_reversal]).await.unwrap();
     assert_eq!(receipts[0].outcome.status, Status::TakesBackAPart);
-    // The bank does that, whatever the buyer may.
+    // The bank performs the reversal, regardless of restrictions on the buyer.
     assert_status(state(buyer, "blocked").await, "created");
     assert_status(part("sell", reversal.get(), [buyer, holder], price).await, "created");
     assert_eq!([test_cluster.balance(holder).await, test_cluster.balance(buyer).await], [1_000, 1_000]);
@@ -319,7 +320,8 @@ async fn cross_shard_reservation_can_be_posted_voided_or_expire() {
     assert_eq!(post(client, pending(100)).await, Status::Created);
     let (account, pendings) = client.position(bea).await.unwrap().unwrap();
     assert_eq!((account.credits_pending.get(), pendings.len()), (40, 1));
-    // The payee's shard has a half of its own, which nobody ends there: money would be there for one side alone.
+    // The payee's shard holds its own leg, which cannot be posted or voided directly: the money would move on
+    // one side only.
     assert_eq!(pendings[0].id, TransferId::new(100), "as the payer knows it");
     let leg_id = step_id(TransferId::new(100), Step::Leg).get();
     for (id, action) in [(110, post_flag), (111, void)] {
@@ -336,7 +338,7 @@ async fn cross_shard_reservation_can_be_posted_voided_or_expire() {
         (before.0 - 25, before.1 + 25)
     );
     assert_eq!(post(client, resolve(102, 100, void, 0)).await, Status::PendingTransferAlreadyPosted);
-    // Named in full, reserved and voided in one batch.
+    // Reserve and void in one batch, with both accounts specified in the void.
     let explicit_void = Transfer { pending_id: TransferId::new(200), flags: void, ..pay(201, anna, bea, 0) };
     let both = client.create_transfers(&[pending(200), explicit_void]).await.unwrap();
     assert!(both.iter().all(|outcome| outcome.status == Status::Created), "{both:?}");
@@ -356,7 +358,8 @@ async fn cross_shard_reservation_can_be_posted_voided_or_expire() {
     assert_agreements_apply_across_shards(&test_cluster, anna, bea).await;
 }
 
-/// A rule knows payees on other shards by their codes, and holders of a receivable are paid there.
+/// Checks that a spending rule matches payees on other shards by account code, and that holders of a
+/// receivable are paid on their own shards.
 async fn assert_agreements_apply_across_shards(test_cluster: &TestCluster, anna: AccountId, bea: AccountId) {
     let client = &test_cluster.client;
     let execute_ok = |line: String| async move {
@@ -390,7 +393,7 @@ async fn assert_agreements_apply_across_shards(test_cluster: &TestCluster, anna:
         )
     };
     execute_ok(part("pass_receivable", 500, participants[2], "")).await;
-    // Who holds a part is not closed, on whichever shard the claim is.
+    // A customer who holds part of a receivable cannot be closed, whichever shard stores the receivable.
     let holders = [CUSTOMERS + 1, CUSTOMERS + 2, CUSTOMERS + 3].map(customer);
     test_cluster.open(&holders).await;
     for (id, holder) in (510..).zip(holders) {
@@ -401,7 +404,8 @@ async fn assert_agreements_apply_across_shards(test_cluster: &TestCluster, anna:
     for (id, buyer) in (501..).zip(&participants[3..]) {
         execute_ok(part("sell_receivable", id, *buyer, r#","price":9"#)).await;
     }
-    // What is due is owed, wherever the holder is: neither a rule nor a day's limit keeps it back.
+    // An amount due is paid on whichever shard the holder is. Neither a spending rule nor a daily limit
+    // blocks it.
     execute_ok(format!(r#"{{"op":"set_rule","account_id":"{anna}","payees":["{BANK}"],"day_max":1}}"#)).await;
     execute_ok(format!(r#"{{"op":"set_customer","account_id":"{anna}","ledger":{},"day_max":1}}"#, CNY.get()))
         .await;
@@ -453,8 +457,8 @@ async fn transfers_settle_exactly_once_despite_node_crashes() {
     println!("{} transfers, each settled once", acknowledged.len());
 }
 
-/// What a feed tells of transfers from a position on, as often as it is told, until all is told or `wanted` are; and the
-/// position of the last page.
+/// Reads a feed until it ends or `expected_count` transfers have been seen. Returns how often each transfer
+/// was delivered, and the position of the last page.
 async fn read_feed(mut feed: Feed, expected_count: usize) -> (BTreeMap<u128, u32>, String) {
     let (mut seen, mut position) = (BTreeMap::new(), String::new());
     while seen.len() < expected_count {
@@ -483,7 +487,7 @@ async fn feed_delivers_each_change_once_and_follows_new_ones() {
     assert_eq!((none.len(), same.as_str()), (0, position.as_str()), "what is left out moves it on too");
     for position in ["9:0.0.0", "1:9999.0.7", "what"] {
         let mut feed = client.feed(feed_request(position, false));
-        // Other shards may have told theirs before one refuses its mark.
+        // Other shards may deliver their changes before one shard rejects its cursor.
         let rejected = loop {
             match feed.page().await {
                 Ok(Some(_others)) => {}

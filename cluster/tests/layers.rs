@@ -1,7 +1,8 @@
-//! The layers of a node keep their order, and within crates imports point one way: no module at the top imports one that imports it,
-//! directly or through others.
+//! Checks the layering of a node, and that no crate has an import cycle, direct or indirect, between its
+//! top-level modules.
 //!
-//! It finds `crate::` paths as text, of names that a crate's root re-exports as well. Tests may import what they like.
+//! Imports are found by a text search for `crate::` paths, including names that the crate root re-exports.
+//! Test code is exempt.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -9,13 +10,14 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-/// The layers of a node (`cluster/src`), from the top down: none imports one above it. What all of them speak of lies below.
+/// The layers of a node (`cluster/src`), from top to bottom. No layer may import one above it. Shared types
+/// are below all of them.
 const LAYERS: [&str; 5] = ["server", "gateway", "node", "directory", "shard"];
 
-/// Which modules each module at the top of a crate imports, and one file that does so.
+/// For each top-level module of a crate, the modules that it imports and one file that contains each import.
 type Imports = BTreeMap<String, BTreeMap<String, PathBuf>>;
 
-/// All crates in a folder and its folders, by their paths from the workspace.
+/// Collects all crates under a directory, as paths relative to the workspace.
 fn crates(workspace: &Path, directory: &Path, found: &mut Vec<String>) -> io::Result<()> {
     if directory != workspace && directory.join("Cargo.toml").is_file() && directory.join("src").is_dir() {
         found.push(directory.strip_prefix(workspace).unwrap().display().to_string());
@@ -30,7 +32,7 @@ fn crates(workspace: &Path, directory: &Path, found: &mut Vec<String>) -> io::Re
     Ok(())
 }
 
-/// All Rust files in a folder and its folders, but those of tests.
+/// Collects all Rust files under a directory, except test files.
 fn files(directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
@@ -46,19 +48,19 @@ fn files(directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
     Ok(())
 }
 
-/// A file without comments and without the tests at its end.
+/// Returns a file's source without comments and without its trailing test module.
 fn strip_comments_and_tests(text: &str) -> String {
     let text = text.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default();
     text.lines().map(|line| line.split("//").next().unwrap_or_default()).collect::<Vec<_>>().join("\n")
 }
 
-/// The name that a text begins with.
+/// Returns the identifier at the start of the text.
 fn leading_identifier(text: &str) -> &str {
     let end = text.find(|character: char| !character.is_alphanumeric() && character != '_');
     &text[..end.unwrap_or(text.len())]
 }
 
-/// What stands between the braces that a text begins behind, in its parts.
+/// Splits a brace group into its comma-separated items. The text starts just after the opening brace.
 fn parts(text: &str) -> Vec<&str> {
     let (mut depth, mut start, mut parts) = (0_u32, 0, Vec::new());
     for (index, character) in text.char_indices() {
@@ -79,7 +81,7 @@ fn parts(text: &str) -> Vec<&str> {
     parts
 }
 
-/// The first names behind each `crate::`.
+/// Returns the first path segments that follow each `crate::`.
 fn imported_names(source: &str) -> Vec<&str> {
     let suffixes = source.split("crate::").skip(1);
     suffixes
@@ -90,7 +92,7 @@ fn imported_names(source: &str) -> Vec<&str> {
         .collect()
 }
 
-/// The names that a crate's root takes from its modules, and from which one.
+/// Maps each name that a crate root imports to the module that it comes from.
 fn reexported(root: &str) -> BTreeMap<&str, &str> {
     let statements = root.split("use ").skip(1).filter_map(|rest| rest.split(';').next());
     statements
@@ -103,7 +105,7 @@ fn reexported(root: &str) -> BTreeMap<&str, &str> {
         .collect()
 }
 
-/// The imports between the modules at the top of a crate.
+/// Returns the imports between the top-level modules of a crate.
 fn imports(source: &Path) -> io::Result<Imports> {
     let mut found = Vec::new();
     files(source, &mut found)?;
@@ -124,7 +126,7 @@ fn imports(source: &Path) -> io::Result<Imports> {
         for name in imported_names(&strip_comments_and_tests(&fs::read_to_string(file)?)) {
             let name =
                 if modules.contains(name) { name } else { reexported.get(name).copied().unwrap_or(name) };
-            // Old names alone, which stand where they stood.
+            // `released` contains only deprecated aliases, which stay at their original paths.
             if name != importer && name != "released" && modules.contains(name) {
                 imports
                     .entry(importer.clone())
@@ -137,7 +139,7 @@ fn imports(source: &Path) -> io::Result<Imports> {
     Ok(imports)
 }
 
-/// The shortest way over imports from one module to another, or back to itself.
+/// Returns the shortest import path from one module to another, or back to itself.
 fn path(imports: &Imports, from: &str, to: &str) -> Option<Vec<String>> {
     let mut paths = VecDeque::from([vec![from.to_owned()]]);
     let mut seen = BTreeSet::new();
@@ -155,7 +157,7 @@ fn path(imports: &Imports, from: &str, to: &str) -> Option<Vec<String>> {
     None
 }
 
-/// A circle of a crate, if it has one, in words.
+/// Describes an import cycle in a crate, if there is one.
 fn cycle(source: &str, imports: &Imports) -> Option<String> {
     let cycle = imports.keys().find_map(|module| path(imports, module, module))?;
     let files = cycle.windows(2).map(|pair| imports[&pair[0]][&pair[1]].display().to_string());
@@ -163,7 +165,7 @@ fn cycle(source: &str, imports: &Imports) -> Option<String> {
     Some(format!("{source}: modules import each other, {}: {files}", cycle.join(" -> ")))
 }
 
-/// Every import that points up in a node's layers, in words.
+/// Describes every import of a higher layer by a lower one.
 fn layer_violations(imports: &Imports) -> Vec<String> {
     let mut violations = Vec::new();
     for (index, layer) in LAYERS.iter().enumerate() {

@@ -1,5 +1,5 @@
-//! A shard is split off over whole nodes, while everybody pays and nodes are killed: half of the customers move, and nobody's money,
-//! history or loan does anything else.
+//! Splits a shard on full nodes under payment load while nodes are killed. Half of the customers move, and
+//! all balances, histories and loans are preserved.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -17,7 +17,7 @@ use test_cluster::{BANK, PRODUCT, TestCluster, execute_status, customer, pay_unt
 
 const CUSTOMERS: u64 = 16;
 
-/// Everybody has a thousand in one account, and a loan paid out to another one.
+/// Gives every customer 1,000 in one account and disburses a loan to a second account.
 async fn fund_customers(test_cluster: &TestCluster) {
     let savings = |number| fen_book::AccountId::new(customer(number).get() + 1);
     let customers: Vec<_> = (1..=CUSTOMERS).flat_map(|number| [customer(number), savings(number)]).collect();
@@ -52,7 +52,7 @@ async fn history(client: &Client, number: u64) -> Vec<u128> {
     client.account_transfers(&filter).await.unwrap().iter().map(|entry| entry.id.get()).collect()
 }
 
-/// Kills one node after the other until the cluster says that nothing is left to be done.
+/// Kills nodes in turn and waits until the cluster reports no pending steps.
 async fn await_split_with_crashes(test_cluster: &mut TestCluster) {
     let split_finished = async {
         for round in 0.. {
@@ -111,11 +111,12 @@ async fn shard_split_moves_half_the_customers_under_load() {
     let slots = status.groups.iter().map(|group| (group.group, group.slots)).collect::<BTreeMap<_, _>>();
     assert_eq!((slots[&1], slots[&2]), (2_048, 2_048));
 
-    // What was reserved is posted and released, wherever payer and payee are by now; what is known stays known.
+    // Reservations can be posted and voided on whichever shards payer and payee are now, and retries are
+    // still recognised.
     for outcome in client.create_transfers(&reserved).await.unwrap() {
         assert_eq!(outcome.status, Status::Exists);
     }
-    // So does a chain that no shard could do any more.
+    // So is a retried chain that no single shard could execute any longer.
     let retried = client.create_transfers(&ring).await.unwrap();
     assert_eq!((retried[0].timestamp, retried[0].status), (ring_outcomes[0].timestamp, Status::Exists));
     assert!(retried[1..].iter().all(|outcome| outcome.status == Status::LinkedEventFailed), "{retried:?}");
@@ -143,7 +144,7 @@ async fn shard_split_moves_half_the_customers_under_load() {
         assert_eq!(now[..earlier.len()], earlier[..], "the statement of customer {number} goes on");
     }
 
-    // The bank as a whole is told once.
+    // Bank-wide queries count each record once.
     let filter = QueryFilter { user_data_64: 0, limit: 8_189, ..QueryFilter::default() };
     let all = client.query_transfers(&filter).await.unwrap();
     let funds = all.iter().filter(|transfer| (1..=u128::from(CUSTOMERS)).contains(&transfer.id.get()));
@@ -158,7 +159,7 @@ async fn shard_split_moves_half_the_customers_under_load() {
     let turnover = client.turnover(&bank_request).await.unwrap();
     assert_eq!(turnover.lines.iter().map(|line| line.posted_count).sum::<u64>(), CUSTOMERS);
 
-    // Loans went with their borrowers.
+    // Loans moved with their borrowers.
     for number in 1..=CUSTOMERS {
         let repay = format!(
             r#"{{"op":"repay","id":"{}","loan_id":"{}","amount":"100"}}"#,

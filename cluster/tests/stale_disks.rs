@@ -1,4 +1,4 @@
-//! Nodes that come back on an older copy of their own disk, such as an image of their machine.
+//! Tests nodes that restart on an older copy of their own disk, such as a machine image.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -11,7 +11,8 @@ use std::time::Duration;
 
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The image lacks a payment that its node has acknowledged. One peer that knows is enough, the other one is down.
+/// The image lacks a payment that the node acknowledged. One peer that saw the acknowledgement is enough to
+/// detect this; the other peer is down.
 #[tokio::test(flavor = "multi_thread")]
 async fn node_on_stale_disk_image_is_rejected_by_its_peer() {
     let disks = (0..3).map(|_| Arc::new(MemoryDisk::new())).collect();
@@ -20,7 +21,7 @@ async fn node_on_stale_disk_image_is_rejected_by_its_peer() {
     cluster.open(&[BANK, anna]).await;
     let leader = cluster.leader_of(1).unwrap();
     let (stale, offline) = ((leader + 1) % 3, (leader + 2) % 3);
-    // While it runs, as snapshots of virtual machines are made.
+    // Take the image while the node runs, like a virtual machine snapshot.
     let image = Arc::new(cluster.disks[stale].image());
     cluster.stop(offline).await;
     assert_eq!(post(&cluster.client, pay(1, BANK, anna, 100)).await, CreateTransferStatus::Created);
@@ -33,11 +34,11 @@ async fn node_on_stale_disk_image_is_rejected_by_its_peer() {
     let rejected = cluster.nodes[leader].as_ref().unwrap().context().router.rejected_peers();
     assert!(rejected.iter().any(|(rejected, _)| *rejected == node), "its peer names it: {rejected:?}");
 
-    // On its newest disk it is welcome.
+    // The node is accepted again on its latest disk.
     cluster.disks[stale] = newest;
     cluster.start(stale).await;
     assert_eq!(tokio::time::timeout(TIMEOUT, cluster.balance(anna)).await.unwrap(), 100);
-    // Its peer tells of the refusal until it has asked this start who it is.
+    // The peer reports the rejection until it has checked the identity of the restarted node.
     let rejection_cleared = async {
         while !cluster.nodes[leader].as_ref().unwrap().context().router.rejected_peers().is_empty() {
             tokio::time::sleep(Duration::from_millis(50)).await;

@@ -1,5 +1,6 @@
-//! A standby site follows a cluster whose customers pay between two shards, and takes over when that site is gone: no payment is half there, what was
-//! answered some seconds before is there, and what was not is listed once the first site's disks can be read again. That site then serves nobody.
+//! A standby site follows a cluster with cross-shard payments and takes over when the primary site is lost.
+//! No payment is partially applied, payments acknowledged a few seconds earlier survive, and lost ones are
+//! listed once the old primary's disks are readable again. The old primary is then fenced.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -20,7 +21,7 @@ use tokio::time::Instant;
 const CUSTOMERS: u64 = 24;
 const FUNDS: u128 = 1_000_000;
 const TIMEOUT: Duration = Duration::from_mins(3);
-/// What a lost site may cost where the machines have time.
+/// The maximum window of data loss after a site failure, on machines that are not overloaded.
 const RECOVERY_POINT_OBJECTIVE: Duration = Duration::from_secs(5);
 
 fn ignore_progress(_progress: Progress) {}
@@ -34,7 +35,7 @@ async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
     tokio::time::timeout(TIMEOUT, waiting).await.unwrap_or_else(|_elapsed| panic!("{message}"));
 }
 
-/// A site whose logs are archived every second.
+/// Bootstraps a primary site that archives its logs every second.
 async fn primary_site(archive: &Path) -> TestCluster {
     let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(archive) };
     let test_cluster = TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |configs| {
@@ -52,7 +53,7 @@ async fn primary_site(archive: &Path) -> TestCluster {
     test_cluster
 }
 
-/// A site that follows it.
+/// Starts a standby site that follows the primary.
 async fn standby(backups: &Path, archive: &Path) -> TestCluster {
     TestCluster::start_uninitialised(Vec::new(), None, &Limits::default(), |configs| {
         for config in configs.iter_mut() {
@@ -64,10 +65,10 @@ async fn standby(backups: &Path, archive: &Path) -> TestCluster {
     .await
 }
 
-/// Each payment that was sent, and when it was answered, if it was.
+/// Each payment that was sent, and when it was acknowledged, if at all.
 type Sent = Arc<Mutex<Vec<(Transfer, Option<Instant>)>>>;
 
-/// Pays from customer to customer until nobody answers any more.
+/// Sends payments between customers until the cluster stops responding.
 async fn send_payments(addresses: Vec<String>, next: Arc<AtomicU64>, sent: Sent) {
     let options = ClientOptions { patience: Duration::from_secs(1), ..ClientOptions::default() };
     let client = Client::new(&addresses, options).unwrap();
@@ -92,8 +93,8 @@ async fn replication_lag(client: &Client) -> Duration {
     Duration::from_millis(client.status().await.unwrap().standby.unwrap().behind_ms)
 }
 
-/// Which of these payments are there, as soon as no customer has or lacks anything beside them: what was on its way between the shards
-/// comes to its end first.
+/// Returns the payments that exist, once all customer balances match them exactly. In-flight cross-shard
+/// transfers must finish first.
 async fn found(site: &TestCluster, payments: &[Transfer]) -> BTreeSet<TransferId> {
     let mut present = BTreeSet::new();
     wait_until("no payment is half there", async || {
@@ -105,7 +106,7 @@ async fn found(site: &TestCluster, payments: &[Transfer]) -> BTreeSet<TransferId
     present
 }
 
-/// Which of these payments are there now, and whether customers have what follows from them.
+/// Returns the payments that exist now, and whether customer balances are consistent with them.
 async fn check_payments(site: &TestCluster, payments: &[Transfer]) -> (BTreeSet<TransferId>, bool) {
     let mut expected: BTreeMap<_, u128> = (1..=CUSTOMERS).map(|number| (customer(number), FUNDS)).collect();
     let mut present = BTreeSet::new();
@@ -124,7 +125,7 @@ async fn check_payments(site: &TestCluster, payments: &[Transfer]) -> (BTreeSet<
     (present, is_consistent)
 }
 
-/// What the first site says was lost with it.
+/// Returns the transfers that the old primary reports as lost in the failover.
 async fn lost(primary: &Client, north: &Client, from: String) -> BTreeSet<TransferId> {
     let (mut from, mut lost) = (from, BTreeSet::new());
     loop {
@@ -164,7 +165,7 @@ async fn standby_takes_over_after_site_loss_under_load() {
     let rejected = north.client.create_transfers(&[pay(7_777_777, customer(1), customer(2), 1)]).await;
     assert!(rejected.unwrap_err().to_string().contains("site north is a standby"));
 
-    // On a busy machine it is further behind, and says so.
+    // On a busy machine the standby lags further behind, and reports that lag.
     let loss_window = RECOVERY_POINT_OBJECTIVE.max(replication_lag(&north.client).await + Duration::from_secs(1));
     for index in 0..3 {
         primary.kill(index);
@@ -204,7 +205,7 @@ async fn standby_takes_over_after_site_loss_under_load() {
     let acknowledged = sent.iter().filter(|(_, acknowledged_at)| acknowledged_at.is_some()).map(|(payment, _)| payment.id);
     let missing: BTreeSet<_> = acknowledged.filter(|id| !present.contains(id)).collect();
     assert!(missing.is_subset(&listed), "{missing:?} {listed:?}");
-    // They are sent again, and the site serves them.
+    // Resend the lost payments; the new primary accepts them.
     for payment in payments.iter().filter(|payment| missing.contains(&payment.id)).take(5) {
         assert_eq!(post(&north.client, *payment).await, Status::Created);
     }

@@ -1,11 +1,12 @@
-//! Customers of several shards ask for one id of a loan, a receivable or a decision at the same moment: one of them gets it.
+//! Customers on different shards concurrently request the same loan, receivable or decision id. Exactly one
+//! of them succeeds.
 
 use crate::test_cluster::{PRODUCT, TestCluster, execute_status, customer};
 use fen_api::Client;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
 
-/// Enough for each of three shards to have some.
+/// Enough customers for each of the three shards to have some.
 const CUSTOMERS: u64 = 9;
 const ROUNDS: u64 = 12;
 
@@ -24,7 +25,7 @@ fn disbursement(loan: u64, borrower: u64) -> String {
     )
 }
 
-/// All customers ask at once; what each of them hears.
+/// Sends a command for every customer concurrently and returns the status of each.
 fn race(client: &Client, command: impl Fn(u64) -> String) -> impl Future<Output = Vec<String>> {
     let requests = (1..=CUSTOMERS).map(command).map(|command| {
         let client = client.clone();
@@ -58,7 +59,7 @@ async fn loan_id_is_unique_despite_leader_crashes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn receivable_id_is_unique_across_shards() {
     let test_cluster = bank().await;
-    // The first loan gives all shards their business date.
+    // The first loan sets the business date on all shards.
     assert_eq!(execute_status(&test_cluster.client, &disbursement(1, 1)).await, "created");
     for id in 1..=ROUNDS {
         let confirmation = |debtor| {

@@ -1,5 +1,5 @@
-//! Nodes of this release and of the next one in one cluster, renewed one after another under load; then the new version is put
-//! in force, and a node of the old release is too old.
+//! Tests a rolling upgrade from this release to the next under load. Once the new behaviour version is
+//! activated, a node of the old release can no longer run.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -16,7 +16,7 @@ use test_cluster::{BANK, TestCluster, customer, pay, post};
 
 const CUSTOMERS: u64 = 8;
 
-/// Pays between customers, most of them of different shards, until told to stop; how often.
+/// Sends mostly cross-shard payments between customers until stopped, and counts them.
 async fn send_payments(client: Client, stop: Arc<AtomicBool>, paid: Arc<AtomicU64>) {
     while !stop.load(Ordering::Relaxed) {
         let number = paid.load(Ordering::Relaxed);
@@ -48,10 +48,10 @@ async fn assert_verifies(client: &Client) {
     .await;
 }
 
-/// An old release does not go on with this data, and says why: at once, or when it has read its log.
+/// Checks that the old release rejects this data with an explanation, at startup or after reading its log.
 async fn assert_old_release_fails(config: &Config) {
     wait_until("the old release says why it ends", async || {
-        // The node before it may not have let go of everything yet.
+        // The previous node may not have released all its resources yet.
         let Ok(environment) = Environment::machine(config) else { return false };
         let reason = match Node::start_in(environment, config.clone()).await {
             Err(error) => error.to_string(),
@@ -62,7 +62,8 @@ async fn assert_old_release_fails(config: &Config) {
     .await;
 }
 
-/// A backup keeps the version: an old release does not begin with it, the next one does.
+/// Checks that a backup preserves the behaviour version: the old release does not start from it, but the next
+/// one does.
 async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
     let directory = tempfile::tempdir().unwrap();
     backup::take(&test_cluster.client, &directory.path().join("backup"), false, &|_progress| {}).await.unwrap();
@@ -95,7 +96,7 @@ async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
 #[tokio::test(flavor = "multi_thread")]
 async fn new_cluster_starts_on_the_newest_behaviour() {
     let test_cluster = TestCluster::bootstrap(4, None).await;
-    // The node that was asked to found it knows; others may hear a moment later.
+    // The node that bootstrapped the cluster knows the version; the others may learn it slightly later.
     let directories = test_cluster.nodes.iter().flatten().map(|node| node.context().router.directory());
     let oldest =
         directories.filter_map(|directory| directory.shards.iter().map(|shard| shard.behaviour).min());
@@ -143,8 +144,8 @@ async fn rolling_upgrade_activates_new_behaviour() {
     stop.store(true, Ordering::Relaxed);
     payer.await.unwrap();
 
-    // The members behave alike, from the same entry on: one digest, which tells the version. So do those of a shard that is
-    // born of a copy, and of a cluster that is founded on a backup.
+    // All replicas switch behaviour at the same log entry, so they have the same digest, which includes the
+    // version. This also holds for a shard created from a copy and for a cluster restored from a backup.
     assert_verifies(&test_cluster.client).await;
     assert_eq!(test_cluster.client.status().await.unwrap().behaviour, u32::from(next));
     test_cluster.client.add_shard(3, vec![2, 3, 1], 0).await.unwrap();
@@ -153,7 +154,7 @@ async fn rolling_upgrade_activates_new_behaviour() {
     assert_verifies(&test_cluster.client).await;
     assert_restore_preserves_version(&test_cluster).await;
 
-    // Back to the old release: it says why it does not go on, at once or when it hears of the version.
+    // Downgrade: the old release stops with an explanation, at startup or when it learns of the version.
     test_cluster.stop(0).await;
     assert_old_release_fails(&test_cluster.configs[0]).await;
 }
@@ -174,7 +175,7 @@ async fn restarted_nodes_accept_terms_of_the_active_behaviour() {
     for index in 0..3 {
         test_cluster.start(index).await;
     }
-    // Asked before the directory has been heard of again.
+    // Send the request before the nodes have received the cluster directory again.
     let loan = format!(
         r#"{{"op":"disburse","id":"8","loan_id":"9","product_id":"7","account_id":"{}","amount":"5000","effective_on":"2026-01-05",
         "day_count":"30e/360"}}"#,
@@ -192,7 +193,7 @@ async fn mixed_release_nodes_serve_each_others_queries() {
     test_cluster.stop(0).await;
     test_cluster.releases[0] = Release { protocol: 3, ..Release::CURRENT };
     test_cluster.start(0).await;
-    // Each node asks all members of both shards, and their leaders.
+    // Each node queries all replicas of both shards, and their leaders.
     for config in &test_cluster.configs {
         let options = ClientOptions { patience: Duration::from_mins(1), ..ClientOptions::default() };
         let client = Client::new(&[config.client_address.to_string()], options).unwrap();

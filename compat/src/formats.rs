@@ -1,6 +1,8 @@
-//! The bytes of each kind of file, by the number under which a release wrote them: `compat/formats.txt`.
+//! Checks the bytes of each file format against those that a release wrote under the same version number, as
+//! listed in `compat/formats.txt`.
 //!
-//! A crate whose files are its own holds them against the list in a test of its own, by [`hold`].
+//! A crate with its own file formats checks them against the list in its own test, using
+//! [`assert_unchanged`].
 
 use data_encoding::HEXLOWER;
 use sha2::{Digest as _, Sha256};
@@ -8,7 +10,7 @@ use std::fs::File;
 use std::io::{Read as _, Seek as _, Write as _};
 use std::path::Path;
 
-/// SHA-256 over these parts, in hexadecimal digits.
+/// Returns the hex-encoded SHA-256 of the concatenated parts.
 pub fn hash(parts: &[&[u8]]) -> String {
     let mut hasher = Sha256::new();
     for part in parts {
@@ -17,11 +19,12 @@ pub fn hash(parts: &[&[u8]]) -> String {
     HEXLOWER.encode(&hasher.finalize())
 }
 
-/// Holds the bytes that a kind of file has now against those that a release wrote under the same number; `kind` ends with that number.
-/// While a release is being kept (`FEN_KEEP`), those of a new number are added to the list.
+/// Asserts that a file format's current bytes match those that a release wrote under the same version number;
+/// `kind` ends with that number. While a release is being recorded (`FEN_KEEP`), new version numbers are
+/// appended to the list.
 ///
 /// # Panics
-/// Where they differ.
+/// Panics if the bytes differ.
 pub fn assert_unchanged(kind: &str, parts: &[&[u8]]) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("formats.txt");
     let mut file = File::options().read(true).append(true).open(&path).expect("the list can be opened");
@@ -39,7 +42,7 @@ pub fn assert_unchanged(kind: &str, parts: &[&[u8]]) {
             "{kind}: its bytes are others than a released version wrote. Give this kind of file the next number where it is written, \
              read the old one on, and keep both in the table of docs/storage.md"
         ),
-        // What no release has written may still change.
+        // A format that has not been released may still change.
         None if std::env::var_os("FEN_KEEP").is_some() => {
             file.seek(std::io::SeekFrom::End(0)).expect("the list has an end");
             writeln!(file, "{kind} {current}").expect("the list can be written");

@@ -1,7 +1,8 @@
-//! What released versions of Fen promised: `compat/VERSION` has it, and tests hold the present sources to it. README.md says
-//! what is kept, which test looks at it, and how a release is added.
+//! Compatibility guarantees of released versions of Fen. `compat/VERSION` records them, and tests check the
+//! current sources against them. README.md lists the guarantees, the test for each, and how to add a release.
 //!
-//! Here is what the tests share: the folders, the words that programs see ([`words`]), and the bytes of files ([`formats`]).
+//! This crate contains the shared test helpers: directories, externally visible names ([`words`]) and file
+//! formats ([`formats`]).
 
 pub mod formats;
 mod words;
@@ -10,12 +11,12 @@ pub use words::words;
 
 use std::path::{Path, PathBuf};
 
-/// The whole workspace.
+/// Returns the workspace root.
 pub fn workspace() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// The folders of the releases that are kept.
+/// Returns the directories of the recorded releases.
 pub fn releases() -> Vec<PathBuf> {
     let entries = std::fs::read_dir(env!("CARGO_MANIFEST_DIR")).expect("the folder that this lies in");
     let directories = entries.map(|entry| entry.expect("an entry").path());
@@ -24,7 +25,7 @@ pub fn releases() -> Vec<PathBuf> {
     releases
 }
 
-/// What was kept and is not there any more.
+/// Returns the recorded entries that no longer exist.
 pub fn missing_entries<'a>(recorded: &'a str, current: &std::collections::BTreeSet<String>) -> Vec<&'a str> {
     recorded.lines().filter(|line| !line.starts_with('#') && !line.is_empty() && !current.contains(*line)).collect()
 }

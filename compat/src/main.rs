@@ -1,4 +1,5 @@
-//! `cargo xtask keep`: prints the words of the sources under a folder, for a release's list.
+//! Used by `cargo xtask keep`: prints the externally visible names in the sources under a directory, for a
+//! release's list.
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let directory = std::env::args_os().nth(1).map_or_else(fen_kept::workspace, Into::into);

@@ -1,24 +1,24 @@
-//! The words by which programs outside know Fen: names of commands, fields and statuses in JSON, keys in TOML, metrics,
-//! routes.
+//! Extracts the names that external programs depend on: JSON commands, fields and statuses, TOML keys,
+//! metrics and routes.
 //!
-//! They are read from the sources, by their tokens: what stands in a text literal, and the fields of structs and the
-//! variants of enums that serde reads or writes. Where a word stands does not matter, so that code can move.
+//! The names come from source tokens: the contents of string literals, and the struct fields and enum
+//! variants that serde reads or writes. The location of a name is ignored, so code can move.
 //!
-//! Limits: a field that goes from one answer and stays in another is not noticed here; the answers of the kept books are
-//! (`ops/fen/tests/kept.rs`).
+//! Limitation: a field that is removed from one response but remains in another is not detected here. The
+//! responses of the recorded ledgers cover that case (`ops/fen/tests/kept.rs`).
 
 use proc_macro2::{Delimiter, TokenStream, TokenTree};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// Folders whose words nobody outside sees.
+/// Directories that contain no externally visible names.
 const INTERNAL_DIRECTORIES: &[&str] =
     &["benches", "fuzz", "generate", "compat", "model", "script", "sim", "target", "tests", "xtask"];
 
-/// All words of the sources under a folder.
+/// Returns all externally visible names in the sources under a directory.
 ///
 /// # Errors
-/// Where a file cannot be read, or is no Rust.
+/// Returns an error if a file cannot be read or is not valid Rust.
 pub fn words(directory: &Path) -> Result<BTreeSet<String>, Box<dyn std::error::Error>> {
     let mut words = BTreeSet::new();
     let mut directories = vec![directory.to_owned()];
@@ -48,7 +48,7 @@ fn is_external_name(text: &str) -> bool {
         && text.chars().all(is_allowed)
 }
 
-/// A literal may be a word, or JSON that is being written, which quotes them.
+/// Collects names from a literal, which is either a name itself or JSON text with quoted names.
 fn collect_from_literal(literal: &str, words: &mut BTreeSet<String>) {
     let Some(text) =
         literal.split_once('"').and_then(|(_, text)| text.rsplit_once('"')).map(|(text, _)| text)
@@ -71,10 +71,11 @@ fn snake_case(name: &str) -> String {
     snake
 }
 
-/// The names of fields or variants: they stand before `:`, `,`, `=`, a group, or the end, and behind attributes.
+/// Collects field or variant names. Each follows any attributes and precedes `:`, `,`, `=`, a group or the
+/// end.
 fn collect_from_body(body: TokenStream, words: &mut BTreeSet<String>) {
     let mut is_at_name = true;
-    // Angles hold the commas of a type's parameters.
+    // Commas inside angle brackets separate type parameters, not fields.
     let mut depth = 0_i32;
     for token in body {
         match token {
@@ -93,9 +94,9 @@ fn collect_from_body(body: TokenStream, words: &mut BTreeSet<String>) {
     }
 }
 
-/// Every type within `answers! { ... }` is one that serde reads and writes.
+/// Collects names from a token stream. Every type inside `answers! { ... }` counts as a serde type.
 fn collect(tokens: TokenStream, in_response_macro: bool, words: &mut BTreeSet<String>) {
-    // Whether an attribute since the last item derives serde's traits, and whether a body that it speaks of follows.
+    // Track whether an attribute since the last item derives serde's traits, and whether a type body follows.
     let (mut is_serde, mut is_type, mut previous_ident) = (in_response_macro, false, String::new());
     for token in tokens {
         match token {

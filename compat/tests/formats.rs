@@ -1,7 +1,7 @@
-//! A changed kind of file gets another number: the same small books are written anew here, and
-//! each kind's bytes are held against those of its number in `compat/formats.txt`.
+//! Checks that a changed file format gets a new version number. The test writes the same small ledger each
+//! time and compares each format's bytes with the entry for its version in `compat/formats.txt`.
 //!
-//! The table for people is in `docs/storage.md`.
+//! The human-readable table is in `docs/storage.md`.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Always the same moment: stamps rise by themselves.
+/// A clock that never advances. The ledger still issues increasing timestamps.
 struct FixedClock;
 
 impl Clock for FixedClock {
@@ -28,9 +28,9 @@ impl Clock for FixedClock {
     }
 }
 
-/// How long a machine may take for a segment and a checkpoint.
+/// The time allowed for writing a segment and a checkpoint.
 const TIMEOUT: Duration = Duration::from_mins(2);
-/// One more than a segment holds.
+/// One more transfer than a segment holds.
 const TRANSFERS: u128 = 65_537;
 const CNY: LedgerCode = LedgerCode::new(156);
 const IDENTITY: u64 = 0xaa;
@@ -73,7 +73,7 @@ fn create_loan(ledger: &Ledger) {
     ledger.loans(&LoanCommand::DayEnd { through: day("2026-02-20"), loans_max: 0 }).unwrap();
 }
 
-/// Waits until a folder has a file.
+/// Waits until a directory contains a matching file.
 fn wait_for(disk: &dyn Disk, directory: &str, predicate: impl Fn(&str) -> bool) -> PathBuf {
     let started_at = Instant::now();
     loop {
@@ -90,18 +90,18 @@ fn bytes(disk: &dyn Disk, path: &Path) -> Vec<u8> {
     let file = disk.open(path).unwrap();
     let mut bytes = vec![0; usize::try_from(file.size().unwrap()).unwrap()];
     file.read_at(&mut bytes, 0).unwrap();
-    // Room that was allocated ahead is no part of what is written.
+    // Preallocated space is not part of the format.
     let end = bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1);
     bytes.truncate(end);
     bytes
 }
 
-/// The number behind a file's magic.
+/// Returns the version number that follows a file's magic bytes.
 fn number(bytes: &[u8]) -> u32 {
     u32::from_le_bytes(*bytes[8..].first_chunk().unwrap())
 }
 
-/// The entries of the ledger's log, written once more: which of them shared a write was a matter of moments.
+/// Rewrites the ledger's log with one entry per write, because the original batching depends on timing.
 fn normalised_log(disk: &Arc<dyn Disk>) -> Vec<u8> {
     let (directory, options) = (Path::new("log"), WalOptions::new(IDENTITY));
     let scratch_disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
@@ -119,7 +119,7 @@ fn normalised_log(disk: &Arc<dyn Disk>) -> Vec<u8> {
     bytes(&*scratch_disk, &wait_for(&*scratch_disk, "log", |name| name.ends_with("1.wal")))
 }
 
-/// Each kind with its number, and its bytes.
+/// Returns each file format with its version number, and its bytes.
 fn written_formats() -> Vec<(String, Vec<u8>)> {
     let memory = MemoryDisk::new();
     let disk: Arc<dyn Disk> = Arc::new(memory);
@@ -141,7 +141,8 @@ fn written_formats() -> Vec<(String, Vec<u8>)> {
     let segment = bytes(&*disk, &wait_for(&*disk, "journal", |name| has_extension(name, "seg")));
     let run = bytes(&*disk, &wait_for(&*disk, "journal", |name| has_extension(name, "run")));
     drop(ledger);
-    // What a checkpoint has of a segment's records depends on when the book lets them go: opened anew, it has.
+    // Which of a segment's records a checkpoint contains depends on when the book evicts them. After
+    // reopening, they are evicted.
     let eager_checkpoint = Options { checkpoint_bytes: 1, ..Options::default() };
     let ledger = Ledger::open_on(&disk, Arc::new(FixedClock), &eager_checkpoint).unwrap();
     ledger.create_transfers(&[transfer(TRANSFERS)]).unwrap();
@@ -150,7 +151,7 @@ fn written_formats() -> Vec<(String, Vec<u8>)> {
     drop(ledger);
     let log = normalised_log(&disk);
 
-    // A version of the rules comes into force by an entry of the log, and stands in checkpoints.
+    // A behaviour version is activated by a log entry and stored in checkpoints.
     let behaviour = Behaviour::NEWEST;
     let log_number = format!("log {}.{}.{behaviour}", fen_ledger::DATA_FORMAT, number(&log));
     let checkpoint = format!("checkpoint {}.{CHECKPOINT_VERSION}.{IMAGE_VERSION}.{behaviour}", number(&manifest));

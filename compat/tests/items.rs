@@ -1,4 +1,5 @@
-//! Every public item of a release is there, at every path at which a program may name it. This file only has to compile.
+//! Checks that every public item of a release still exists at every path that a program could use. This file
+//! only has to compile.
 
 #![allow(
     deprecated,
@@ -22,7 +23,7 @@ mod traits {
     }
 }
 
-/// A type, with the parts of it that a program may name.
+/// References a type and the fields, variants, members and traits that a program may use.
 macro_rules! item {
     (
         $type:ty: $(fields($($field:ident),*))? $(variants($($variant:ident),*))?

@@ -1,15 +1,18 @@
-//! Types are called after what they hold: no name stands in more than two crates, and none is a word that says nothing.
+//! Checks that type names are descriptive: no name is declared in more than two crates, and none is a known
+//! vague word.
 //!
-//! Looked at are the sources of all crates, but for tests, benches, examples, what is generated, and old names that are kept for programs.
+//! Scans the sources of all crates, except tests, benchmarks, examples, generated code and deprecated
+//! aliases.
 
 use fen_kept::workspace;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// A third crate takes a more exact name.
+/// A third crate must choose a more specific name.
 const CRATES_MAX: usize = 2;
 
-/// Each could be anything. Right are `StatementRow`, `SearchRequest`, `LogPosition`, `ShardReader`, `ExecuteError`.
+/// Names that could mean anything. Good examples are `StatementRow`, `SearchRequest`, `LogPosition`,
+/// `ShardReader` and `ExecuteError`.
 const VAGUE: &[&str] = &[
     "Acquaintances",
     "Aside",
@@ -33,10 +36,10 @@ const VAGUE: &[&str] = &[
     "Vault",
 ];
 
-/// Folders that hold no code of a crate's own.
+/// Directories that contain no production code.
 const EXCLUDED_DIRECTORIES: &[&str] = &["benches", "examples", "generate", "target", "testing", "tests"];
 
-/// All Rust files below a folder, each with the folder of its crate.
+/// Collects all Rust files under a directory, each with the directory of its crate.
 fn sources(directory: &Path, package: &Path, found: &mut Vec<(PathBuf, PathBuf)>) {
     let package = if directory.join("Cargo.toml").is_file() { directory } else { package };
     for entry in std::fs::read_dir(directory).expect("a folder of the workspace") {
@@ -55,7 +58,7 @@ fn sources(directory: &Path, package: &Path, found: &mut Vec<(PathBuf, PathBuf)>
     }
 }
 
-/// The type that a line declares. One that is indented behind `type` belongs to a trait.
+/// Returns the type that a line declares. An indented `type` is an associated type and is ignored.
 fn declared_type(line: &str) -> Option<&str> {
     let declaration = line.trim_start();
     let declaration = match declaration.strip_prefix("pub") {
@@ -70,7 +73,7 @@ fn declared_type(line: &str) -> Option<&str> {
     (is_type && rest.starts_with(|first: char| first.is_ascii_uppercase())).then(|| &rest[..end])
 }
 
-/// Each type's name, with the crates that declare one.
+/// Maps each type name to the crates that declare it.
 fn types() -> BTreeMap<String, BTreeSet<PathBuf>> {
     let workspace = workspace();
     let (mut files, mut types) = (Vec::new(), BTreeMap::<String, BTreeSet<PathBuf>>::new());

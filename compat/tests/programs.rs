@@ -1,4 +1,4 @@
-//! Programs that were written against the libraries of a release compile and run.
+//! Checks that programs written against a release's libraries still compile and run.
 
 #[allow(clippy::wildcard_enum_match_arm, unreachable_pub, reason = "it stays as it was written")]
 #[path = "../0.1.0/program.rs"]

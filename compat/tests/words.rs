@@ -1,4 +1,5 @@
-//! No word by which a program knows Fen is gone: see `fen_kept::words`, and `openapi.json` for REST.
+//! Checks that no externally visible name of a release has been removed. See `fen_kept::words`, and
+//! `openapi.json` for REST.
 
 use fen_kept::{missing_entries, releases, words, workspace};
 use serde_json::Value;
@@ -25,15 +26,15 @@ fn no_released_name_is_removed() {
     }
 }
 
-/// What a description says for people only.
+/// Keys of an API description that are only documentation.
 const DOCUMENTATION_KEYS: &[&str] =
     &["description", "summary", "example", "examples", "title", "version", "required"];
 
-/// Two descriptions. What they refer to may stand under another name, or in its place.
+/// The comparison of two API descriptions. A referenced schema may have been renamed or inlined.
 struct Comparison<'a> {
     old: &'a Value,
     new: &'a Value,
-    /// References of both that are being looked at, or were.
+    /// Pairs of references that have been or are being compared.
     seen: BTreeSet<(String, String)>,
     missing_paths: Vec<String>,
 }
@@ -42,12 +43,12 @@ fn reference(value: &Value) -> Option<&str> {
     value.get("$ref")?.as_str()
 }
 
-/// What a part of a description refers to, or itself.
+/// Resolves `part` if it is a reference, and otherwise returns it unchanged.
 fn resolve<'a>(document: &'a Value, part: &'a Value) -> &'a Value {
     reference(part).and_then(|path| document.pointer(path.strip_prefix('#')?)).unwrap_or(part)
 }
 
-/// Each place of the old description that the new one has not.
+/// Records each path of the old description that is missing from the new one.
 fn collect_missing(old: &Value, new: &Value, location: &str, comparison: &mut Comparison<'_>) {
     if [old, new].iter().any(|part| reference(part).is_some()) {
         let pair = [old, new].map(|part| reference(part).unwrap_or(location).to_owned());
@@ -66,7 +67,7 @@ fn collect_missing(old: &Value, new: &Value, location: &str, comparison: &mut Co
             }
         }
         (Value::Array(old), Value::Array(new)) => {
-            // Values of an enum, references to parameters: their order means nothing.
+            // The order of enum values and parameter references is irrelevant.
             let is_present = |old: &Value| {
                 new.iter().any(|new| {
                     let mut trial = Comparison { seen: comparison.seen.clone(), missing_paths: Vec::new(), ..*comparison };

@@ -1,14 +1,16 @@
-//! Question: what does history cost a ledger in a directory, and how fast is it asked?
+//! Measures what history costs an on-disk ledger, and how fast it can be queried.
 //!
-//! Workload: transfers of 1 to 1,000 minor units from 10,000 evenly drawn accounts to one hot account that is in every
-//! transfer; one of the accounts pays in every so many, so that 8,189 of its entries are spread over all of history; ids
-//! rise or are random over 128 bits, every transfer bears a random reference of 128 bits. Batches of 8,189, eight under
-//! way, one process. Runs with and without secondary indexes alternate. At the end each figure stands beside its aim.
+//! Workload: transfers of 1 to 1,000 minor units from 10,000 uniformly chosen accounts to one hot account
+//! that is in every transfer. One account pays at regular intervals, so that 8,189 of its entries are spread
+//! over the whole history. Ids are sequential or random over 128 bits, and every transfer has a random
+//! 128-bit reference. Batches of 8,189, eight in flight, one process. Runs with and without secondary indexes
+//! alternate. The final table shows each metric next to its target.
 //!
-//! `cargo bench -p fen-ledger --bench history -- [TRANSFERS] [RUNS] [random]`. Bytes written are `write_bytes` of
-//! `/proc/self/io`, from before the directory is made until it is closed; all of them count: log, journal, id index,
-//! checkpoints, secondary indexes. Before each cold look-up the kernel is told to drop every page of every file of the
-//! directory (`posix_fadvise`, `DONTNEED`); what the ledger keeps in its own memory stays.
+//! Run with `cargo bench -p fen-ledger --bench history -- [TRANSFERS] [RUNS] [random]`. Bytes written is
+//! `write_bytes` from `/proc/self/io`, measured from before the directory is created until it is closed. It
+//! includes the log, journal, id index, checkpoints and secondary indexes. Before each cold lookup, all of
+//! the directory's files are evicted from the page cache (`posix_fadvise`, `DONTNEED`). The ledger's own
+//! in-memory state is unaffected.
 
 use fen_ledger::search::Bounds;
 use fen_ledger::{
@@ -22,14 +24,14 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 const BATCH: usize = 8_189;
-/// Entries of a page.
+/// Entries per page.
 const PAGE: u32 = 8_189;
 const IN_FLIGHT: usize = 8;
 const ACCOUNTS: u64 = 10_000;
 const HOT: AccountId = AccountId::new(1);
-/// Is in the first ten transfers only.
+/// An account that appears only in the first ten transfers.
 const QUIET: AccountId = AccountId::new(2);
-/// Is in a page's number of transfers, evenly spread.
+/// An account that appears in one page's worth of transfers, evenly spread.
 const SPREAD: AccountId = AccountId::new(3);
 
 struct Rng(u64);
@@ -92,19 +94,19 @@ fn written() -> u64 {
     line.parse().expect("a number")
 }
 
-/// A ratio with one decimal.
+/// Formats a ratio with one decimal.
 fn ratio(amount: u64, divisor: u64) -> String {
     let tenths = amount * 10 / divisor.max(1);
     format!("{}.{}", tenths / 10, tenths % 10)
 }
 
-/// What a run came to, for the table at its end.
+/// The results of one run, for the final table.
 struct Run {
     elapsed: Duration,
-    /// Bytes, all files but the log.
+    /// Size in bytes of all files except the log.
     at_rest: u64,
     written: u64,
-    /// Each question's name, what it took, and its aim.
+    /// Each query's name, latency and target.
     queries: Vec<[String; 3]>,
 }
 
@@ -119,7 +121,7 @@ fn open(dir: &Path, secondary_indexes: bool) -> Ledger {
     Ledger::open_with(dir, &options).expect("the directory is free")
 }
 
-/// Posts everything; answers how long it took.
+/// Posts all transfers and returns the elapsed time.
 fn ingest(ledger: &Ledger, config: &BenchConfig) -> Duration {
     let account = |id: u64| Account {
         id: AccountId::new(u128::from(id)),
@@ -258,7 +260,7 @@ fn run(config: &BenchConfig, runs_queries: bool) -> Run {
     Run { elapsed, at_rest, written: bytes_written, queries: config }
 }
 
-/// Each figure beside its aim.
+/// Prints each metric next to its target.
 fn table(transfers: u64, without: &[Run], with: &[Run]) {
     let median_elapsed = |runs: &[Run]| median(runs.iter().map(|run| run.elapsed).collect());
     let (without, slower) = (median_elapsed(without), median_elapsed(with));

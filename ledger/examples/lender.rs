@@ -1,6 +1,7 @@
-//! A lender: a product, a loan of 10,000 yuan in five monthly parts, its first repayment, and a day that ends.
+//! A lending example: a product, a loan of 10,000 yuan in five monthly instalments, day-end processing, and
+//! the first repayment.
 //!
-//! `cargo run -p fen-ledger --example lender -- ./books` keeps its books in that folder.
+//! `cargo run -p fen-ledger --example lender -- ./books` stores the ledger in that directory.
 
 use fen_ledger::lending::{
     Amortisation, Day, LoanAction, LoanCommand, LoanOrder, LoanReply, Opening, Percent, Period, PeriodUnit,
@@ -26,7 +27,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let anna = Account { id: ANNA, ledger: CNY, code: Code::new(1), flags, ..Account::default() };
     ledger.create_accounts(&[anna])?.all_created()?;
 
-    // What all loans of the product share. What it leaves open, each loan states.
+    // The terms shared by all loans of the product. Each loan specifies the remaining ones.
     let product = Product {
         id: 101,
         ledger: CNY,
@@ -60,7 +61,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         outcomes.all_created()?;
     }
 
-    // Days end in steps, between which customers go on paying.
+    // Day-end runs in steps, and customers can continue to pay between them.
     let through = day("2026-04-01")?;
     while let LoanReply::DayEnd(step) = ledger.loans(&LoanCommand::DayEnd { through, loans_max: 0 })? {
         if step.is_done {

@@ -1,6 +1,8 @@
-//! A wallet: accounts that cannot be overdrawn, a payment that is safe to repeat, a card that reserves and settles.
+//! A wallet example: accounts that cannot be overdrawn, an idempotent payment, and a card payment that is
+//! reserved and then settled.
 //!
-//! `cargo run -p fen-ledger --example wallet -- ./books` keeps its books in that folder; run it twice, and nothing is paid twice.
+//! `cargo run -p fen-ledger --example wallet -- ./books` stores the ledger in that directory. Running it
+//! twice pays nothing twice.
 
 use fen_ledger::{
     Account, AccountFlags, AccountId, AllCreated, Amount, Code, Ledger, LedgerCode, TimeoutSeconds, Transfer,
@@ -33,15 +35,15 @@ fn main() -> Result<(), Box<dyn Error>> {
     let directory = std::env::args().nth(1).unwrap_or_else(|| "books".to_owned());
     let ledger = Ledger::open(&directory)?;
 
-    // The bank's cash may go below zero, people's accounts may not.
+    // The bank's cash account may go below zero. Customer accounts may not.
     let customer_flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS | AccountFlags::HISTORY;
     let accounts = [account(CASH, AccountFlags::NONE), account(ANNA, customer_flags), account(SHOP, customer_flags)];
     ledger.create_accounts(&accounts)?.all_created()?;
 
-    // The id is the key: sent again after a lost connection, the same payment answers `exists`.
+    // The id is an idempotency key: a retry after a lost connection returns `exists`.
     ledger.create_transfers(&[pay(7001, CASH, ANNA, 10_000)])?.all_created()?;
 
-    // A card payment reserves 60.00 for an hour, and 45.50 of it are taken.
+    // A card payment reserves 60.00 for an hour and settles 45.50 of it.
     let reserve = Transfer {
         flags: TransferFlags::PENDING,
         timeout: TimeoutSeconds::new(3_600),
@@ -56,7 +58,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     };
     ledger.create_transfers(&[reserve, settle])?.all_created()?;
 
-    // More than there is: refused, and told by name.
+    // A payment that exceeds the balance is rejected with a named status.
     let rejected = ledger.create_transfers(&[pay(7004, ANNA, SHOP, 100_000)])?.all_created();
     println!(
         "1,000.00 from Anna: {}",

@@ -1,4 +1,4 @@
-//! Who asked for what: a name with each command, and the way back from a transfer to it.
+//! Caller attribution: each command carries a caller name, which can later be looked up from a transfer.
 //!
 //! ```
 //! use fen_ledger::{Account, AccountId, Code, Ledger, LedgerCode, Transfer, TransferId};
@@ -28,8 +28,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! **Invariants.** The log names who asks where that is somebody else than before, and history tells it behind the same seal as the
-//! transfers. What was written before there were names is told as `None`: it was not recorded.
+//! **Invariants.** The log records the caller whenever it changes, and history seals that record together
+//! with the transfers. Entries written before callers were recorded return `None`.
 
 use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::past::Past;
@@ -40,10 +40,10 @@ use fen_store::journal::Journal;
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// Callers who give no name: the program in whose process the ledger is.
+/// The name used for callers that give none, meaning the process that embeds the ledger.
 pub const LOCAL: &str = "local";
 
-/// A ledger in somebody's hands: all that it is asked to change bears their name, as [`Ledger::asked_by`] tells later.
+/// A handle that attributes every command to a named caller, as later reported by [`Ledger::asked_by`].
 #[derive(Clone, Debug)]
 pub struct Actor<'a> {
     ledger: &'a Ledger,
@@ -51,11 +51,12 @@ pub struct Actor<'a> {
 }
 
 impl Ledger {
-    /// The ledger in somebody's hands, whose name history tells with each command, as `person/clerk-1`. Without it, that is
-    /// [`LOCAL`].
+    /// Returns a handle that records a caller name, such as `person/clerk-1`, with each command. Without one,
+    /// the caller is [`LOCAL`].
     ///
     /// # Errors
-    /// [`Fault::Unreadable`], where the name is empty, too long, or has a line break or another control character.
+    /// Returns [`LedgerError::Unreadable`] if the name is empty or too long, or contains a line break or
+    /// other control character.
     pub fn actor(&self, name: &str) -> LedgerResult<Actor<'_>> {
         if name.is_empty() || name.len() > NAME_MAX || name.chars().any(char::is_control) {
             let reason = format!("an actor's name has 1 to {NAME_MAX} bytes in one line");
@@ -65,7 +66,7 @@ impl Ledger {
     }
 }
 
-/// What changes nothing is asked as of the ledger.
+/// Read-only calls go directly to the ledger.
 impl Deref for Actor<'_> {
     type Target = Ledger;
 
@@ -75,36 +76,36 @@ impl Deref for Actor<'_> {
 }
 
 impl Actor<'_> {
-    /// Their name.
+    /// Returns the caller's name.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// As [`Ledger::submit`].
+    /// Like [`Ledger::submit`], attributed to this caller.
     ///
     /// # Errors
-    /// As there.
+    /// Returns the same errors as that method.
     pub fn submit(&self, body: Body) -> LedgerResult<Ticket> {
         self.ledger.submit_for(Some(&self.name), body)
     }
 
-    /// As [`Ledger::try_submit`].
+    /// Like [`Ledger::try_submit`], attributed to this caller.
     ///
     /// # Errors
-    /// As there.
+    /// Returns the same errors as that method.
     pub fn try_submit(&self, body: Body) -> LedgerResult<Result<Ticket, Body>> {
         self.ledger.try_submit_for(Some(&self.name), body)
     }
 }
 
-/// Where a transfer stands, and what the book knows of its caller.
+/// The result of looking up a transfer's caller in the book.
 enum CallerLookup {
-    /// There is none, or it was not recorded who asked.
+    /// The transfer does not exist, or its caller was not recorded.
     Unknown,
     Found(String),
-    /// By the records before this one, of which the book has none that tells.
+    /// The caller is in the sealed records before this number, because the book has no matching record.
     Sealed(RecordNumber),
-    /// The transfer is sealed, too.
+    /// The transfer itself is in sealed history.
     InJournal,
 }
 
@@ -117,23 +118,23 @@ fn caller_records(caller_records: &RecordedCallers, number: RecordNumber) -> Opt
     }
 }
 
-/// Who was named last before a record of the tail, and before a stamp.
+/// Finds the last caller recorded before a tail record and before a timestamp.
 fn caller_before_record(book: &Book, callers: &RecordedCallers, number: RecordNumber, timestamp: Timestamp) -> CallerLookup {
     let tail_start = book.tail_start();
     match book.tail_caller_named(number, timestamp) {
         Some(name) => CallerLookup::Found(name),
-        // Nobody had been named by then.
+        // No caller had been named by then.
         None if callers.since.is_some_and(|since| tail_start <= since) => CallerLookup::Found(String::new()),
         None => CallerLookup::Sealed(tail_start.min(number)),
     }
 }
 
-/// Who asked for the record of the tail with this number, or for what stands right before it.
+/// Finds the caller of the tail record with this number, or of whatever immediately precedes it.
 fn tail_caller(book: &Book, callers: &RecordedCallers, number: RecordNumber) -> CallerLookup {
     caller_records(callers, number).unwrap_or_else(|| caller_before_record(book, callers, number, Timestamp::MAX))
 }
 
-/// The same of a sealed record.
+/// Finds the caller of a sealed record.
 fn sealed_caller(journal: &Journal, callers: &RecordedCallers, number: RecordNumber) -> LedgerResult<Option<String>> {
     match caller_records(callers, number) {
         Some(CallerLookup::Found(name)) => Ok(Some(name)),
@@ -142,8 +143,8 @@ fn sealed_caller(journal: &Journal, callers: &RecordedCallers, number: RecordNum
     }
 }
 
-/// Who opened an account, as far as the book tells. It is no record: who was named last before its stamp has opened it, and records behind
-/// it may bear an earlier stamp.
+/// Finds the caller who opened an account, as far as the book knows. An account is not a journal record, so
+/// its opener is the last caller named before its timestamp. Later records may have an earlier timestamp.
 fn opener(book: &Book, callers: &RecordedCallers, timestamp: Timestamp) -> CallerLookup {
     let (Some(since), tail_start) = (callers.since, book.tail_start()) else { return CallerLookup::Unknown };
     let tail_is_complete = tail_start == RecordNumber::default();
@@ -154,10 +155,11 @@ fn opener(book: &Book, callers: &RecordedCallers, timestamp: Timestamp) -> Calle
     }
 }
 
-/// Who opened accounts, in the order of the ids; as [`asked_by`]. Of one that was imported with a stamp of the past it is not recorded.
+/// Returns the callers who opened accounts, in the order of the ids, like [`requested_by`]. No caller is
+/// recorded for an account imported with a past timestamp.
 ///
 /// # Errors
-/// As there.
+/// Returns the same errors as that function.
 pub fn opened_by(history: &impl Past, ids: &[AccountId]) -> LedgerResult<Vec<Option<String>>> {
     let requested_ids = ids.to_vec();
     let (found, callers) = history.look(move |book| {
@@ -186,11 +188,11 @@ pub fn opened_by(history: &impl Past, ids: &[AccountId]) -> LedgerResult<Vec<Opt
     found.into_iter().map(resolve).collect()
 }
 
-/// Who asked for transfers, in the order of the ids: empty where nobody was named; `None` where it was not recorded, or there is no
-/// such transfer.
+/// Returns the callers who submitted transfers, in the order of the ids. The name is empty if no caller was
+/// named, and `None` if it was not recorded or the transfer does not exist.
 ///
 /// # Errors
-/// [`Fault::Stopped`], [`Fault::Damaged`].
+/// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
 pub fn requested_by(history: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
     let requested_ids = ids.to_vec();
     let (lookups, callers, tail_start) = history.look(move |book| {
@@ -226,8 +228,8 @@ fn corrupt_history(error: fen_store::journal::JournalError) -> LedgerError {
     LedgerError::Damaged(error_message(&error))
 }
 
-/// By the sealed records before a number, of callers who were named before a stamp. Where there is no name since callers are told, nobody was
-/// named.
+/// Searches the sealed records before a number for the last caller named before a timestamp. Returns an empty
+/// name if none was named since callers began to be recorded.
 fn search_sealed(
     journal: &Journal,
     callers: &RecordedCallers,

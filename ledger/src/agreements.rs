@@ -1,4 +1,5 @@
-//! Everything that deposits, spending rules, holds, receivables and customers' records take, from one place.
+//! All types for deposits, spending rules, holds, receivables and customer records, re-exported in one
+//! module.
 //!
 //! [`Ledger::agreements`] takes an [`AgreementCommand`]: a deposit product, or orders to accounts. What is agreed is shown by
 //! [`Ledger::lookup_deposits`], [`Ledger::lookup_rules`], [`Ledger::lookup_receivables`] and [`Ledger::receivables_of`].
@@ -43,30 +44,30 @@ pub use fen_deposits::{
     AnnualRate, DepositStatus, DepositTerms, Posting, PostingEvery, Term, Tier, TierRule, Withholding,
 };
 
-/// What is agreed on an account's money.
+/// The restrictions agreed on an account's funds.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AccountRules {
-    /// What it may be spent on, what was spent under that rule, and what is held.
+    /// The spending rule, the amount spent under it, and the holds.
     pub standing: AccountRestrictions,
-    /// The record of the customer whose account it is.
+    /// The record of the customer who owns the account.
     pub customer: Option<Customer>,
 }
 
 impl Ledger {
-    /// The deposits that accounts are, as of the business date; `None` for an account that earns nothing.
+    /// Returns the deposit on each account as of the business date, or `None` for an account that earns no
+    /// interest.
     ///
     /// # Errors
-    /// [`Fault::Stopped`](crate::Fault::Stopped).
+    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
     pub fn lookup_deposits(&self, accounts: &[AccountId]) -> LedgerResult<Vec<Option<DepositView>>> {
         let accounts = accounts.to_vec();
         self.look(move |book| accounts.iter().map(|account| book.deposit(*account)).collect())
     }
 
-    /// What accounts' money may be spent on, what of it is held, and the record of each one's customer; `None` where nothing of that is
-    /// agreed.
+    /// Returns each account's spending rule, holds and customer record, or `None` if it has none of these.
     ///
     /// # Errors
-    /// [`Fault::Stopped`](crate::Fault::Stopped).
+    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
     pub fn lookup_rules(&self, accounts: &[AccountId]) -> LedgerResult<Vec<Option<AccountRules>>> {
         let accounts = accounts.to_vec();
         self.look(move |book| {
@@ -77,19 +78,20 @@ impl Ledger {
         })
     }
 
-    /// Receivables by id, with their parts and holders; `None` for an unknown one.
+    /// Returns receivables by id, with their parts and holders, or `None` for an unknown id.
     ///
     /// # Errors
-    /// [`Fault::Stopped`](crate::Fault::Stopped).
+    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
     pub fn lookup_receivables(&self, ids: &[u128]) -> LedgerResult<Vec<Option<ReceivableView>>> {
         let ids = ids.to_vec();
         self.look(move |book| ids.iter().map(|id| book.receivable(*id)).collect())
     }
 
-    /// The receivables that an account owes, holds a part of, or has held one of, in the order in which they were confirmed.
+    /// Returns the receivables that an account owes, or holds or has held a part of, in order of
+    /// confirmation.
     ///
     /// # Errors
-    /// [`Fault::Stopped`](crate::Fault::Stopped).
+    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
     pub fn receivables_of(&self, account: AccountId) -> LedgerResult<Vec<ReceivableView>> {
         self.look(move |book| book.receivables_of(account))
     }

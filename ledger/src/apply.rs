@@ -1,7 +1,9 @@
-//! The apply thread: owns the shard, applies what is durable, answers, and keeps storage busy behind it.
+//! The apply thread. It owns the shard, applies durable entries, sends replies, and feeds the background
+//! storage threads.
 //!
-//! Where a command fails an assertion, the shard is thrown away and comes back from the checkpoint and the log, without that command
-//! (see [`recovery`](crate::recovery)). Its sender hears that it failed; all others wait for that long, and hear what they asked.
+//! If a command fails an assertion, the shard is discarded and rebuilt from the checkpoint and the log
+//! without that command (see [`recovery`](crate::recovery)). Its sender receives an error. All other callers
+//! wait for the rebuild and then get their normal replies.
 
 use crate::checkpoint::CheckpointWork;
 use crate::error::{LedgerResult, LedgerError};
@@ -21,69 +23,71 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// Pages that are copied for a running checkpoint between two commits: 2 MiB, well under a millisecond.
+/// The number of pages copied for a running checkpoint between two commits: 2 MiB, well under a millisecond.
 const PAGES_PER_STEP: usize = 32;
 
-/// How long the thread waits for work while pages are still to be copied.
+/// The timeout for waiting for work while checkpoint pages remain to be copied.
 const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
-/// How long the thread waits for the seal thread before it asks whether the disk is full.
+/// The timeout for waiting for the seal thread before checking whether the disk is full.
 const SEAL_TIMEOUT: Duration = Duration::from_millis(20);
 
-/// A ledger that is closed writes a checkpoint once one of so many parts of what makes it due was logged. Less is applied again sooner than the pages
-/// that it has changed are written.
+/// On close, a checkpoint is written if the bytes logged exceed the checkpoint threshold divided by this
+/// number. Replaying less than that is faster than writing the pages that it changed.
 const CLOSING_CHECKPOINT_DIVISOR: u64 = 8;
 
-/// Something that wants to read the shard between two commits.
+/// A read request that runs on the shard between two commits.
 pub(crate) type ReadRequest = Box<dyn FnOnce(&Shard) + Send>;
 
-/// Everything that the apply thread owns.
+/// The state owned by the apply thread.
 pub(crate) struct Apply {
     pub(crate) shard: Shard,
     pub(crate) reads: Receiver<ReadRequest>,
     pub(crate) notifications: Receiver<Notification>,
     pub(crate) to_seal: Sender<Arc<Chunk>>,
-    /// Short while the seal thread waits for a full disk.
+    /// Reports a shortage while the seal thread is blocked on a full disk.
     pub(crate) disk_space: DiskSpace,
     pub(crate) to_checkpoint: Sender<CheckpointWork>,
-    /// When the next pending transfer lapses, for readers; the largest stamp where none will.
+    /// The next expiry time of a pending transfer, published for readers. It is the maximum timestamp if
+    /// there is none.
     pub(crate) next_expiry: Arc<AtomicU64>,
-    /// A checkpoint begins when so many bytes were logged since the last one.
+    /// The number of bytes logged since the last checkpoint that triggers the next one.
     pub(crate) checkpoint_bytes: u64,
     pub(crate) progress: Progress,
-    /// Brings the shard back when a command has failed.
+    /// Rebuilds the shard after a command has failed.
     pub(crate) recoverer: Recoverer,
 }
 
-/// Where the thread stands.
+/// The progress of the apply thread.
 #[derive(Default)]
 pub(crate) struct Progress {
-    /// What a restart would apply again, but for what a running checkpoint will hold.
+    /// The bytes that a restart would replay, excluding those covered by a running checkpoint.
     bytes_since_checkpoint: u64,
-    /// Of the last entry that was applied, or where the log ended when it was opened.
+    /// The segment of the last applied entry, or the log's last segment at opening.
     segment: Option<SegmentNumber>,
     checkpoint_is_running: bool,
     pages_are_pending: bool,
     fatal_error: Option<LedgerError>,
-    /// Full chunks that the seal thread could not take yet, as it waits for room. They are few: the log takes nothing in
-    /// meanwhile.
+    /// Full chunks that the seal thread cannot accept yet because it is waiting for disk space. There are
+    /// few, since the log accepts nothing in the meantime.
     unsealed: VecDeque<Arc<Chunk>>,
-    /// Chunks that the seal thread has and did not give back yet.
+    /// The number of chunks that the seal thread has not finished yet.
     sealing: usize,
-    /// What is to be applied, and what is being applied.
+    /// The entries waiting to be applied. `applying` is the current one.
     waiting: VecDeque<Logged>,
     applying: Option<Logged>,
 }
 
 impl Progress {
-    /// After a restart that has replayed so many bytes of commands, up to this segment.
+    /// Returns the initial progress after a restart that replayed `replayed_bytes` of commands, up to
+    /// `segment`.
     pub(crate) fn after_replay(replayed_bytes: u64, segment: SegmentNumber) -> Self {
         Self { bytes_since_checkpoint: replayed_bytes, segment: Some(segment), ..Self::default() }
     }
 }
 
 impl Apply {
-    /// Runs until the log thread is gone and all it sent is applied.
+    /// Runs until the log thread has exited and all of its entries are applied.
     pub(crate) fn run(mut self, durable: &Receiver<Vec<Logged>>) {
         self.publish_expiry();
         while let Err(panic) = catch_unwind(AssertUnwindSafe(|| self.work(durable))) {
@@ -92,9 +96,10 @@ impl Apply {
         self.close();
     }
 
-    /// Leaves little for the next opening to replay: the checkpoint under way is finished, and another one holds what came since.
+    /// Minimises the replay at the next opening: finishes the running checkpoint and writes another for later
+    /// changes.
     fn close(&mut self) {
-        // A checkpoint stands on sealed history.
+        // A checkpoint requires the history before it to be sealed.
         if self.progress.fatal_error.is_some() || !self.progress.unsealed.is_empty() {
             return;
         }
@@ -114,7 +119,7 @@ impl Apply {
     fn work(&mut self, durable: &Receiver<Vec<Logged>>) {
         self.apply_waiting();
         loop {
-            // While a checkpoint runs, its pages are copied between commits, as fast as they are written.
+            // While a checkpoint runs, copy its pages between commits as fast as they can be written.
             let idle = if self.progress.pages_are_pending { CHECKPOINT_POLL_INTERVAL } else { Duration::MAX };
             if self.progress.pages_are_pending && !self.to_checkpoint.is_full() {
                 self.copy_pages();
@@ -160,7 +165,8 @@ impl Apply {
             }
             Some(Notification::CheckpointDone) => {
                 self.progress.checkpoint_is_running = false;
-                // Much may have been logged meanwhile, and nothing may come for a long time.
+                // A lot may have been logged in the meantime, and the next command may not come for a long
+                // time.
                 self.begin_checkpoint_if_due();
             }
             Some(Notification::StorageFailed(error)) => self.progress.fatal_error = Some(error),
@@ -193,7 +199,8 @@ impl Apply {
         self.begin_checkpoint_if_due();
     }
 
-    /// Hands full chunks to the seal thread, at its pace. Where that waits for a full disk, commands and questions go on.
+    /// Sends full chunks to the seal thread, with backpressure. If that thread is blocked on a full disk,
+    /// commands and queries continue.
     fn seal(&mut self) {
         while let Some(chunk) = self.progress.unsealed.pop_front() {
             match self.to_seal.send_timeout(chunk, SEAL_TIMEOUT) {
@@ -209,7 +216,8 @@ impl Apply {
         }
     }
 
-    /// After something failed an assertion. Where that was no command, or the books cannot go on without it, the ledger stops.
+    /// Recovers from a failed assertion. The ledger stops if the failure was not in a command or the shard
+    /// cannot be rebuilt without it.
     fn recover_from_panic(&mut self, panic: Box<dyn Any + Send>) {
         let Some(failed) = self.progress.applying.take() else { resume_unwind(panic) };
         tracing::error!("entry {} of the log failed: {}", failed.index, panic_message(&*panic));
@@ -228,10 +236,11 @@ impl Apply {
         self.publish_expiry();
     }
 
-    /// Waits until the threads behind this one have nothing of the shard any more. A checkpoint that lacks pages is given up.
+    /// Waits until the background threads have finished all work for this shard. Abandons a checkpoint that
+    /// is still missing pages.
     fn drain_background_work(&mut self) -> LedgerResult<()> {
         if std::mem::take(&mut self.progress.pages_are_pending) {
-            // A checkpoint that begins ends the one before it, and this one has no pages.
+            // Starting a checkpoint aborts the previous one, and this new one has no pages.
             let _stopped = self.to_checkpoint.send(CheckpointWork::Begin(Box::<CheckpointHeader>::default()));
         }
         loop {

@@ -1,11 +1,11 @@
-//! All accounts as they stood at the end of a business date: the general ledger of any day.
+//! All accounts as of the end of a business date, which gives the general ledger for any day.
 //!
-//! What an account had then is what stands in its first opening balance behind that moment, in a sealed segment or a chunk of the tail;
-//! of an account that has none it is what it has now. So nothing is added up: the cost is the pages of opening balances of segments
-//! from then on, until every account was met, and one look at every account.
+//! An account's balance at that time is its first opening balance after it, in a sealed segment or a tail
+//! chunk. If there is none, it is the current balance. Nothing is summed. The cost is reading the opening
+//! balance pages of later segments until every account has been found, plus one pass over all accounts.
 //!
-//! **Invariants.** All accounts are told as of one stamp. While segments are read the book goes on; a chunk that was
-//! sealed meanwhile is read before the answer is made.
+//! **Invariants.** All accounts are reported as of one timestamp. The book keeps running while segments are
+//! read, and any chunk sealed in the meantime is read before the result is built.
 
 use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::past::Past;
@@ -16,7 +16,7 @@ use fen_store::journal::PastBalances;
 use fen_terms::Day;
 use std::sync::Arc;
 
-/// The accounts of a book as of a moment.
+/// A view of a book's accounts at a point in time.
 pub struct AsOf<'a> {
     book: &'a Book,
     past_balances: &'a PastBalances,
@@ -24,17 +24,18 @@ pub struct AsOf<'a> {
 }
 
 impl AsOf<'_> {
-    /// The moment; the largest stamp for now.
+    /// Returns the point in time, or the maximum timestamp for the present.
     pub fn close(&self) -> Timestamp {
         self.close
     }
 
-    /// Every account that was open then, with what it had, also where another shard serves it now.
+    /// Iterates over every account that was open at that time, with its balances then. Includes accounts that
+    /// have since moved to another shard.
     pub fn accounts(&self) -> impl Iterator<Item = Account> + '_ {
         let slots = (0u32..).take(self.book.accounts().len()).map(AccountSlot::new);
         slots.filter_map(|slot| {
             let account = shown(self.book.accounts().get(slot));
-            // What is on its way to another shard was not booked.
+            // In-flight cross-shard payments were not booked yet.
             let as_of = self.past_balances.get(slot).copied();
             let as_of = as_of.unwrap_or_else(|| self.book.recorded_balances(slot));
             let historical = Account {
@@ -49,7 +50,7 @@ impl AsOf<'_> {
     }
 }
 
-/// The last stamp of a day; the largest for today and days to come.
+/// Returns the last timestamp of a day, or the maximum for today and future days.
 fn close_of(book: &Book, date: BusinessDate) -> Timestamp {
     let day = Day::from_number(date.get()).unwrap_or(Day::MAX);
     book.loans().days().close_of(day, book.clock()).unwrap_or(Timestamp::MAX)
@@ -59,10 +60,10 @@ fn next_timestamp(close: Timestamp) -> Timestamp {
     Timestamp::new(close.get().saturating_add(1))
 }
 
-/// How a look at the book ended.
+/// The result of one attempt to read the book.
 enum ReadAttempt<T> {
     Done(T),
-    /// Chunks up to this one were sealed meanwhile.
+    /// More chunks were sealed in the meantime, up to this one.
     Sealed(u32),
 }
 
@@ -70,10 +71,12 @@ fn segment_of(number: RecordNumber) -> u32 {
     u32::try_from(number.get() / fen_book::CHUNK_RECORDS as u64).unwrap_or(u32::MAX)
 }
 
-/// Looks at all accounts as they stood at the end of a business date; today and days to come are now.
+/// Runs a closure on all accounts as of the end of a business date. Today and future dates give the current
+/// state.
 ///
 /// # Errors
-/// [`Fault::Stopped`]; [`Fault::Damaged`], where a segment from then on cannot be read.
+/// Returns [`LedgerError::Stopped`], or [`LedgerError::Damaged`] if a segment from that date on cannot be
+/// read.
 pub fn look_as_of<T: Send + 'static>(
     history: &impl Past,
     date: BusinessDate,
@@ -118,10 +121,10 @@ pub fn look_as_of<T: Send + 'static>(
     }
 }
 
-/// Every account as it stood at the end of a business date, in the order of their opening.
+/// Returns every account as of the end of a business date, in order of creation.
 ///
 /// # Errors
-/// As [`look_as_of`].
+/// See [`look_as_of`].
 pub fn accounts_as_of(history: &impl Past, date: BusinessDate) -> LedgerResult<Vec<Account>> {
     look_as_of(history, date, |as_of| as_of.accounts().collect())
 }

@@ -1,7 +1,8 @@
-//! A ledger in an async program: commands that are awaited, and questions, which some threads of the ledger answer.
+//! Async access to a ledger: awaitable commands, and queries that run on the ledger's own thread pool.
 //!
-//! **Invariants.** A call that is awaited never blocks its task's thread. The threads begin with the first question and are
-//! [`THREADS_MAX`] at most; they end with the ledger. A question that panics is told to who asked it, and to nobody else.
+//! **Invariants.** An awaited call never blocks its task's thread. Threads are started on demand from the
+//! first query, up to [`THREADS_MAX`], and end with the ledger. A panic in a query is reported only to its
+//! caller.
 
 use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::stop::{StopReason, catch_panic};
@@ -11,17 +12,17 @@ use fen_book::Reply;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// Questions that are answered at the same time.
+/// The maximum number of concurrent queries.
 const THREADS_MAX: usize = 8;
 
 type QueuedQuery = Box<dyn FnOnce() + Send>;
 
-/// The threads that answer questions.
+/// The thread pool that runs queries.
 pub(crate) struct QueryPool {
     sender: Sender<QueuedQuery>,
     receiver: Receiver<QueuedQuery>,
     threads: AtomicUsize,
-    /// Questions that were asked and are not answered yet.
+    /// The number of queries in flight.
     in_flight: Arc<AtomicUsize>,
 }
 
@@ -59,9 +60,9 @@ impl QueryPool {
 }
 
 impl Ledger {
-    /// Any question as a future, answered by a thread of the ledger's: for async callers, whom reading history from the disk must not hold
-    /// up. Eight are answered at the same time; a question must not wait for another one. One that panics ends with
-    /// [`Fault::Unreadable`], which has the panic's words.
+    /// Runs a query on one of the ledger's threads and returns a future, so that async callers are not
+    /// blocked while history is read from disk. Up to eight queries run concurrently; a query must not wait
+    /// for another. A query that panics returns [`LedgerError::Unreadable`] with the panic message.
     ///
     /// ```
     /// # use fen_ledger::{AccountId, Ledger, Stamp};
@@ -79,7 +80,8 @@ impl Ledger {
         let (ledger, stop) = (Arc::clone(self), StopReason::default());
         let submitted = self.query_threads.submit(Box::new(move || {
             let result = catch_panic(|| query_fn(&ledger)).and_then(|result| result);
-            // The last owner closes the ledger; that must not be this thread after the answer is out.
+            // The last owner closes the ledger. This thread must not be that owner once the result has been
+            // sent.
             drop(ledger);
             let _receiver_dropped = reply.send(result);
         }));
@@ -90,7 +92,8 @@ impl Ledger {
     }
 }
 
-/// A ledger in an async program: commands to be awaited on any runtime, and [`AsyncLedger::ask`] for questions. Cheap to clone.
+/// An async handle to a ledger. Commands can be awaited on any runtime, and [`AsyncLedger::ask`] runs
+/// queries. Cheap to clone.
 ///
 /// ```
 /// use fen_ledger::{Account, AccountId, AllCreated, AsyncLedger, Code, Ledger, LedgerCode};
@@ -112,20 +115,20 @@ impl Ledger {
 pub struct AsyncLedger(Arc<Ledger>);
 
 impl AsyncLedger {
-    /// Of a ledger, or of one that others use as well.
+    /// Wraps an owned or shared ledger.
     pub fn new(ledger: impl Into<Arc<Ledger>>) -> Self {
         Self(ledger.into())
     }
 
-    /// The ledger itself, whose calls block.
+    /// Returns the underlying ledger, whose calls block.
     pub const fn ledger(&self) -> &Arc<Ledger> {
         &self.0
     }
 
-    /// Carries a command out. Where the queue of commands is full, it waits for room without holding up anybody.
+    /// Executes a command. If the command queue is full, waits for capacity without blocking the runtime.
     ///
     /// # Errors
-    /// As [`Ledger::submit`], and any [`Fault`] of the command.
+    /// Same as [`Ledger::submit`], plus any [`LedgerError`] from the command.
     pub async fn carry_out(&self, body: Body) -> LedgerResult<Reply> {
         match self.0.try_submit(body)? {
             Ok(ticket) => ticket.await,
@@ -133,7 +136,7 @@ impl AsyncLedger {
         }
     }
 
-    /// As [`Ledger::ask`].
+    /// Same as [`Ledger::ask`].
     pub fn ask<T: Send + 'static>(
         &self,
         query_fn: impl FnOnce(&Ledger) -> LedgerResult<T> + Send + 'static,

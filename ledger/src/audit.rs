@@ -1,8 +1,9 @@
-//! The audit: every balance is added up again from the journal, and every invariant looked at.
+//! The audit recomputes every balance from the journal and checks every invariant.
 //!
-//! Sealed history is added up [beside the shard's thread](SealedAudit), however long that takes. Commands wait while what came since is
-//! added, and the book is held against it all. Loans are folded from their events one by one, some tens of microseconds each: that part is
-//! asked for piece by piece, so that commands wait for a piece only.
+//! Sealed history is summed [off the shard's thread](SealedAudit), however long that takes. Commands are
+//! blocked only while newer records are added and the book is compared with the result. Loans are folded from
+//! their events one by one, at a few tens of microseconds each. That part runs in batches, so that commands
+//! wait for only one batch at a time.
 
 mod sealed;
 
@@ -19,56 +20,57 @@ use fen_book::{
 use fen_store::journal::Journal;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What an audit found.
+/// The result of an audit.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct Audit {
-    /// How many accounts.
+    /// The number of accounts.
     pub accounts: u64,
-    /// How many transfers, posts and voids included.
+    /// The number of transfers, including posts and voids.
     pub transfers: u64,
-    /// How many ids were refused for good.
+    /// The number of permanently rejected ids.
     pub burned_ids: u64,
-    /// How many pending transfers have expired.
+    /// The number of expired pending transfers.
     pub expiries: u64,
-    /// How many pending transfers are open.
+    /// The number of open pending transfers.
     pub open_pendings: u64,
-    /// How many loans.
+    /// The number of loans.
     pub loans: u64,
     /// The trial balance, by ledger.
     pub ledgers: BTreeMap<u32, LedgerTotals>,
-    /// Each thing found wrong, in words; empty when the books are right.
+    /// A message for each problem found. It is empty if the ledger is consistent.
     pub faults: Vec<String>,
 }
 
-/// So many loans are folded while commands wait: some tens of milliseconds.
+/// The number of loans folded per batch. A batch blocks commands for a few tens of milliseconds.
 pub const LIVES: u32 = 1_000;
 
-/// Which of up to [`LIVES`] loans, from the one at `first` on, are not what their events come to.
+/// Checks up to [`LIVES`] loans, starting at `first`, and reports those that do not match their events.
 pub(crate) fn audit_loan_batch(book: &Book, first: u32) -> Vec<String> {
     book.loans().audit_lives(book.accounts(), first, LIVES)
 }
 
-/// Audits a book that has all of its journal; not yet the lives of its loans.
+/// Audits a book that holds its entire journal, without refolding its loans.
 pub(crate) fn audit_book(book: &Book) -> Audit {
     Recount::default().tail(book)
 }
 
-/// Adds the journal up again, record by record, oldest first.
+/// Recomputes balances from the journal, record by record, oldest first.
 ///
-/// Where a piece cannot be read, every later chunk says what its accounts had before it, and counting goes on from there.
-/// So the damage leaves out only the accounts whose last entries are in it.
+/// If part of the journal is unreadable, the recount resumes from the opening balances that every later chunk
+/// stores for its accounts. Corruption therefore excludes only the accounts whose last entries are in the
+/// unreadable part.
 #[derive(Clone, Default)]
 struct Recount {
-    /// Chunks that could not be read whole.
+    /// The chunks that could not be read completely.
     lost: BTreeSet<u32>,
-    /// Accounts that a record moved by what only a lost one tells.
+    /// The accounts that a record changed by an amount known only from a lost record.
     uncertain: BTreeSet<AccountSlot>,
     balances: Vec<Balances>,
     open: BTreeMap<TransferId, Amount>,
     audit: Audit,
     last_transfer_timestamp: u64,
     non_money_records: NonMoneyReader,
-    /// What non-money records tell of limits.
+    /// The account limits according to the non-money records.
     limits: BTreeMap<AccountId, Amount>,
 }
 
@@ -78,7 +80,7 @@ fn chunk_of(number: RecordNumber) -> u32 {
     u32::try_from(number.get() / CHUNK_RECORDS as u64).unwrap_or(u32::MAX)
 }
 
-/// Balances in words, in minor units.
+/// Formats balances in minor units.
 fn format_balances(balances: &Balances) -> String {
     let Balances { debits_posted, credits_posted, debits_pending, credits_pending } = balances;
     let reserved = if debits_pending.is_zero() && credits_pending.is_zero() {
@@ -89,7 +91,8 @@ fn format_balances(balances: &Balances) -> String {
     format!("debits {debits_posted}, credits {credits_posted}{reserved}")
 }
 
-/// What accounts have reserved, debits and credits, for payments on their way to other shards, of which the journal has nothing yet.
+/// Returns the debits and credits that each account has reserved for in-flight cross-shard payments, which
+/// are not in the journal yet.
 fn in_flight_reservations(book: &Book) -> BTreeMap<AccountSlot, [Amount; 2]> {
     let mut sums: BTreeMap<AccountSlot, [Amount; 2]> = BTreeMap::new();
     for pending in book.pendings().unrecorded() {
@@ -102,14 +105,14 @@ fn in_flight_reservations(book: &Book) -> BTreeMap<AccountSlot, [Amount; 2]> {
 }
 
 impl Audit {
-    /// Adds what was found wrong, up to a thousand.
+    /// Records a problem, up to a maximum of 1,000.
     fn record_error(&mut self, message: String) {
         if self.faults.len() < ERRORS_MAX && !self.faults.contains(&message) {
             self.faults.push(message);
         }
     }
 
-    /// Has all loans looked at, piece by piece.
+    /// Checks all loans in batches.
     pub(crate) fn check_loans(mut self, mut check_batch: impl FnMut(u32) -> LedgerResult<Vec<String>>) -> LedgerResult<Self> {
         let loans = u32::try_from(self.loans).unwrap_or(u32::MAX);
         for first in (0..loans).step_by(LIVES as usize) {
@@ -124,14 +127,15 @@ impl Recount {
         self.audit.record_error(message);
     }
 
-    /// Notes the chunks of records that could not be read.
+    /// Marks the chunks of an unreadable range of records as lost.
     fn mark_lost(&mut self, from: RecordNumber, to: RecordNumber) {
         if from < to {
             self.lost.extend(chunk_of(from)..=chunk_of(RecordNumber::new(to.get() - 1)));
         }
     }
 
-    /// Before a record, when `next` was expected: behind a lost one, takes up what the accounts of a chunk had before it.
+    /// Prepares for record `number` when `next` was expected. After a lost record, loads the opening balances
+    /// of the chunk's accounts.
     fn advance_to(&mut self, next: RecordNumber, number: RecordNumber, journal: &Journal) {
         let starts_chunk = number.get().is_multiple_of(CHUNK_RECORDS as u64);
         if next == number && !starts_chunk {
@@ -155,7 +159,7 @@ impl Recount {
         *self.balances_mut(slot) = opening;
     }
 
-    /// Whether all that moved an account since it was last known could be read.
+    /// Returns whether every record that changed an account since its last known balance was readable.
     fn is_verifiable(&self, slot: AccountSlot, account: &Account) -> bool {
         let newest = account.reserved.checked_sub(1);
         !self.uncertain.contains(&slot) && newest.is_none_or(|newest| !self.lost.contains(&newest))
@@ -169,7 +173,7 @@ impl Recount {
         &mut self.balances[index]
     }
 
-    /// Counts what the book still has of the journal, and holds the book against it all.
+    /// Adds the journal tail that the book still holds, and compares the book with the totals.
     fn tail(&mut self, book: &Book) -> Audit {
         for chunk in book.tail().chunks() {
             if !self.lost.is_empty() {
@@ -192,7 +196,7 @@ impl Recount {
         self.compare(book)
     }
 
-    /// Takes the next part of a non-money record.
+    /// Processes the next part of a non-money record.
     fn non_money(&mut self, record: &Transfer) {
         let ReadStep::Whole(non_money) = self.non_money_records.take(record) else { return };
         match non_money.applied() {
@@ -210,7 +214,7 @@ impl Recount {
         }
     }
 
-    /// Takes the next record.
+    /// Processes the next record.
     fn record(&mut self, record: &Transfer, slot_of: impl Fn(AccountId) -> Option<AccountSlot>) {
         if record.flags.contains(TransferFlags::NON_MONEY) {
             self.non_money(record);
@@ -268,7 +272,7 @@ impl Recount {
                 if self.lost.is_empty() {
                     return Err(UNKNOWN);
                 }
-                // How much was reserved is told by a record that is lost.
+                // The reserved amount is in a lost record.
                 self.uncertain.extend([debit, credit]);
                 return Ok(());
             };
@@ -282,7 +286,7 @@ impl Recount {
         plus(&mut self.balances_mut(credit).credits_posted, record.amount)
     }
 
-    /// Holds the book against what the journal adds up to.
+    /// Compares the book with the totals from the journal.
     fn compare(&mut self, book: &Book) -> Audit {
         let (none, mut unverified) = (Balances::default(), 0_u64);
         let in_flight_reservations = in_flight_reservations(book);
@@ -394,22 +398,22 @@ impl Recount {
 }
 
 impl Shard {
-    /// Adds the whole journal up again and looks at every invariant, but not at the lives of loans:
-    /// [`Shard::audit_lives`] does.
+    /// Recomputes the whole journal and checks every invariant. Loans are not refolded;
+    /// [`Shard::audit_lives`] does that.
     pub fn audit_sums(&self) -> Audit {
         let mut sealed = SealedAudit::new(self);
         sealed.add_up(&self.audit_place(0));
         sealed.finish(self)
     }
 
-    /// All of the audit at once.
+    /// Runs the complete audit in one call.
     pub fn audit(&self) -> Audit {
         let result = self.audit_sums().check_loans(|first| Ok(self.audit_lives(first)));
         result.expect("a look at the books in hand does not fail")
     }
 
-    /// Which of up to [`LIVES`] loans, from the one at `first` on, in the order in which they were made, are not
-    /// what their events come to.
+    /// Checks up to [`LIVES`] loans in order of creation, starting at `first`, and reports those that do not
+    /// match their events.
     pub fn audit_lives(&self, first: u32) -> Vec<String> {
         audit_loan_batch(self.book(), first)
     }

@@ -1,4 +1,4 @@
-//! A command's events, owned, on their way from the caller through the log to the book.
+//! The owned events of a command, as they pass from the caller through the log to the book.
 
 use crate::error::{LedgerResult, LedgerError};
 use fen_book::agreement::command::AgreementCommand;
@@ -9,7 +9,7 @@ use fen_book::{Account, AccountOpening, Behaviour, ChainEnd, Command, LimitChang
 use fen_store::wal::BODY_BYTES_MAX;
 use std::sync::Arc;
 
-/// A command with its events, as [`Ledger::submit`](crate::Ledger::submit) takes it.
+/// A command with its events, as accepted by [`Ledger::submit`](crate::Ledger::submit).
 #[derive(Clone, Debug)]
 pub enum Body {
     /// For [`Command::CreateAccounts`].
@@ -24,22 +24,23 @@ pub enum Body {
     Limits(Vec<LimitChange>),
     /// For [`Command::EndChains`].
     ChainEnds(Vec<ChainEnd>),
-    /// For [`Command::Loans`]: what `LoanCommand::encode` makes.
+    /// For [`Command::Loans`]: the output of `LoanCommand::encode`.
     Loans(Vec<u8>),
-    /// For [`Command::Agreements`]: what `AgreementCommand::encode` makes.
+    /// For [`Command::Agreements`]: the output of `AgreementCommand::encode`.
     Agreements(Vec<u8>),
-    /// For [`Command::Batch`]: what `BatchOrder::encode` makes.
+    /// For [`Command::Batch`]: the output of `BatchOrder::encode`.
     Batch(Vec<u8>),
-    /// For [`Command::Behave`]. A ledger in a directory sends it by itself, before the first command of a newer release.
+    /// For [`Command::Behave`]. A durable ledger sends it automatically before the first command of a newer
+    /// release.
     Behave(Behaviour),
-    /// For [`Command::Caller`]. [`Ledger::actor`](crate::Ledger::actor) sends it by itself.
+    /// For [`Command::Caller`]. [`Ledger::actor`](crate::Ledger::actor) sends it automatically.
     Caller(String),
     /// For [`Command::Pulse`].
     Pulse,
 }
 
 impl Body {
-    /// The command over these events.
+    /// Returns a command that borrows these events.
     pub fn command(&self) -> Command<'_> {
         match self {
             Body::Accounts(events) => Command::CreateAccounts(events),
@@ -57,8 +58,8 @@ impl Body {
         }
     }
 
-    /// Whether it may enter the log. This is the one door to it: what passes here can be read and applied, now and by every
-    /// later release.
+    /// Validates the command before it enters the log. This is the only admission check, so anything that
+    /// passes must be decodable and applicable by this and every later release.
     pub(crate) fn check(&self) -> LedgerResult<()> {
         let command = self.command();
         let (count, max) = (command.event_count(), command.event_count_max());

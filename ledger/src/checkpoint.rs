@@ -1,5 +1,5 @@
-//! The checkpoint thread: writes the pages that the apply thread hands over, and puts them in force at the end. A
-//! shard of a cluster writes its own through [`write()`], with whatever it keeps beside the book.
+//! The checkpoint thread. It writes the pages that the apply thread sends and then commits the checkpoint. A
+//! cluster shard writes its own checkpoints through [`write()`], including its additional state.
 
 use crate::error::{LedgerError, error_message};
 use crate::notification::Notification;
@@ -15,31 +15,31 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use zerocopy::IntoBytes;
 
-/// What the apply thread hands over, in this order.
+/// The messages that the apply thread sends, in this order.
 pub enum CheckpointWork {
-    /// A checkpoint begins.
+    /// Starts a checkpoint.
     Begin(Box<CheckpointHeader>),
-    /// Some of its pages.
+    /// A batch of the checkpoint's pages.
     Pages(Vec<TablePage>),
-    /// It has all its pages.
+    /// All pages have been sent.
     End,
 }
 
 /// A checkpoint to be written.
 pub struct Checkpoint<'a> {
-    /// Its header, with what follows it.
+    /// The header, with any data that follows it.
     pub header: &'a [u8],
-    /// It stands on the journal below this chunk.
+    /// The checkpoint depends on the journal below this chunk.
     pub chunk: u32,
-    /// Pages of tables beside the book's; they take the place of all that were there.
+    /// Pages of tables outside the book. They replace all existing such pages.
     pub beside: &'a [(PageId, Vec<u8>)],
 }
 
-/// Begins a checkpoint that has pages of these tables. Where the first rules are in force, a node may go back to release 0.1.0, and
-/// must find what that can read.
+/// Starts a checkpoint with pages of these tables. Under behaviour version 1 a node may be rolled back to
+/// release 0.1.0, so the format must be one that it can read.
 ///
 /// # Errors
-/// As [`PageStore::draft`].
+/// See [`PageStore::draft`].
 pub fn draft(
     store: &mut PageStore,
     mut tables: impl Iterator<Item = u16>,
@@ -51,12 +51,13 @@ pub fn draft(
     }
 }
 
-/// Writes one checkpoint from the pages that come after its beginning. False where they stop coming before its end, or
-/// the room is closed. A full disk is waited for: the book has forgotten that these pages changed, so no later
-/// checkpoint would have them. `sealed` is rung when the journal has another chunk.
+/// Writes one checkpoint from the pages that follow its start message. Returns `false` if the pages stop
+/// before the end or the ledger is closing. Waits if the disk is full, because the book has already marked
+/// these pages clean and no later checkpoint would include them. `sealed` is notified when the journal gains
+/// a chunk.
 ///
 /// # Errors
-/// A disk that fails: nothing more can be written.
+/// Returns an error if the disk fails. Nothing more can be written after that.
 pub fn write(
     store: &mut PageStore,
     checkpoint: &Checkpoint<'_>,
@@ -109,23 +110,23 @@ pub fn write(
     }
 }
 
-/// Everything that the checkpoint thread owns.
+/// The state owned by the checkpoint thread.
 pub(crate) struct Checkpoints {
     pub(crate) store: PageStore,
     pub(crate) journal: Arc<Journal>,
     pub(crate) sealed: Receiver<u32>,
     pub(crate) notifications: Sender<Notification>,
     pub(crate) release: Arc<AtomicU64>,
-    /// Closed when the ledger is.
+    /// The disk space monitor, which is closed together with the ledger.
     pub(crate) disk_space: DiskSpace,
-    /// The chunk at which the checkpoint in force begins.
+    /// The chunk at which the current checkpoint starts.
     pub(crate) checkpointed_chunk: Arc<AtomicU32>,
-    /// Where replay starts from the checkpoint in force.
+    /// The log position at which replay starts from the current checkpoint.
     pub(crate) replay_from: u64,
 }
 
 impl Checkpoints {
-    /// Runs until the apply thread is gone, or a checkpoint cannot be written.
+    /// Runs until the apply thread exits or a checkpoint cannot be written.
     pub(crate) fn run(mut self, work: &Receiver<CheckpointWork>) {
         while let Ok(next) = work.recv() {
             let CheckpointWork::Begin(header) = next else { continue };
@@ -133,14 +134,15 @@ impl Checkpoints {
             let journal = (&*self.journal, &self.sealed);
             match write(&mut self.store, &checkpoint, work, journal, &self.disk_space) {
                 Ok(true) => {
-                    // The log stays for the generation before as well: a damaged newest one can be repaired from it.
+                    // Also retain the log for the previous generation, so that a corrupt latest checkpoint
+                    // can be repaired.
                     self.release.store(self.replay_from, Ordering::Release);
                     self.replay_from = header.replay_from;
                     self.checkpointed_chunk.store(header.book.chunk, Ordering::Release);
                     let _disconnected = self.notifications.send(Notification::CheckpointDone);
                 }
                 Ok(false) if self.disk_space.is_closing() => return,
-                // Its book was thrown away; the one in its place has all that changed since the checkpoint in force.
+                // The book was discarded. Its replacement tracks every change since the current checkpoint.
                 Ok(false) => {
                     let _disconnected = self.notifications.send(Notification::CheckpointDone);
                 }

@@ -1,15 +1,16 @@
-//! Where a ledger's stamps come from.
+//! The source of a ledger's timestamps.
 
 use fen_book::Timestamp;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// A clock that the ledger reads when a command enters the log, and nowhere else.
+/// A clock that the ledger reads only when a command enters the log.
 pub trait Clock: Send + Sync {
-    /// Nanoseconds since 1970-01-01T00:00Z. It may stand still or go back: stamps rise all the same.
+    /// Returns nanoseconds since 1970-01-01T00:00Z. The clock may stall or go backwards; timestamps still
+    /// increase.
     fn now(&self) -> Timestamp;
 }
 
-/// The machine's clock.
+/// The system clock.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SystemClock;
 

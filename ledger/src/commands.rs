@@ -1,5 +1,5 @@
-//! The ledger's commands, each answered in its own kind: what [`Ledger::submit`] carries, typed. An [`Actor`] has the same, and an
-//! [`AsyncLedger`] has them to be awaited.
+//! Typed wrappers around [`Ledger::submit`], each with its own reply type. An [`Actor`] has the same methods,
+//! and an [`AsyncLedger`] has async versions.
 
 use crate::{Actor, LedgerResult, AsyncLedger, Body, Ledger};
 use fen_book::agreement::command::AgreementCommand;
@@ -13,7 +13,7 @@ use fen_book::{
 
 const WRONG_REPLY: &str = "a command is answered in its own kind";
 
-/// What goes into the log, or at once the answer to a product that no log can carry.
+/// A command for the log, or an immediate reply for a product that the log cannot encode.
 type Prepared = Result<Body, Reply>;
 
 #[expect(clippy::unnecessary_wraps, reason = "all rows of the table below have one form")]
@@ -76,26 +76,28 @@ macro_rules! commands {
 }
 
 commands! {
-    /// Opens accounts; one outcome for each event, in order.
+    /// Creates accounts. Returns one outcome per event, in order.
     ///
     /// # Errors
-    /// A refused event is an outcome. [`Fault`](crate::Fault)s are for what could not be decided.
+    /// A rejected event is reported as an outcome. A [`Fault`](crate::Fault) means that the command could not
+    /// be decided.
     create_accounts(events: &[Account], now) -> Accounts(Vec<Outcome<CreateAccountStatus>>) {
         plain(Body::Accounts(events.to_vec()), now)
     }
 
-    /// Posts transfers; one outcome for each event, in order.
+    /// Posts transfers. Returns one outcome per event, in order.
     ///
     /// # Errors
-    /// As [`Ledger::create_accounts`].
+    /// See [`Ledger::create_accounts`].
     create_transfers(events: &[Transfer], now) -> Transfers(Vec<Outcome<CreateTransferStatus>>) {
         plain(Body::Transfers(events.to_vec()), now)
     }
 
-    /// As [`Ledger::create_transfers`], with the balances of both accounts right after each.
+    /// Like [`Ledger::create_transfers`], but also returns the balances of both accounts immediately after
+    /// each transfer.
     ///
     /// # Errors
-    /// As [`Ledger::create_accounts`].
+    /// See [`Ledger::create_accounts`].
     create_transfers_with_balances(events: &[Transfer], now) -> Receipts(Vec<Receipt>) {
         plain(Body::TransfersWithBalances(events.to_vec()), now)
     }
@@ -103,46 +105,47 @@ commands! {
     /// Opens accounts with limits and opening balances.
     ///
     /// # Errors
-    /// As [`Ledger::create_accounts`].
+    /// See [`Ledger::create_accounts`].
     open_accounts(events: &[AccountOpening], now) -> Openings(Vec<Outcome<OpeningStatus>>) {
         plain(Body::Openings(events.to_vec()), now)
     }
 
-    /// Changes accounts' limits.
+    /// Changes the limits of accounts.
     ///
     /// # Errors
-    /// As [`Ledger::create_accounts`].
+    /// See [`Ledger::create_accounts`].
     set_limits(events: &[LimitChange], now) -> Limits(Vec<Outcome<SetLimitStatus>>) {
         plain(Body::Limits(events.to_vec()), now)
     }
 
-    /// Posts or voids whole chains of pending transfers.
+    /// Posts or voids entire chains of pending transfers.
     ///
     /// # Errors
-    /// As [`Ledger::create_accounts`].
+    /// See [`Ledger::create_accounts`].
     end_chains(events: &[ChainEnd], now) -> ChainEnds(Vec<ChainOutcome>) {
         plain(Body::ChainEnds(events.to_vec()), now)
     }
 
-    /// Puts a loan product in force, takes loan orders, or goes a chunk of the way to the end of a day; see
+    /// Activates a loan product, applies loan operations, or runs one chunk of day-end. See
     /// [`lending`](crate::lending).
     ///
     /// # Errors
-    /// As [`Ledger::create_accounts`].
+    /// See [`Ledger::create_accounts`].
     loans(command: &LoanCommand, now) -> Loans(LoanReply) { loans(command, now) }
 
-    /// Puts a deposit product in force, or takes orders about deposits, rules, holds, receivables and customers; see
-    /// [`agreements`](crate::agreements). One outcome for the product, or for each order.
+    /// Activates a deposit product, or applies operations on deposits, rules, holds, receivables and
+    /// customers. See [`agreements`](crate::agreements). Returns one outcome for the product, or one per
+    /// operation.
     ///
     /// # Errors
-    /// As [`Ledger::create_accounts`].
+    /// See [`Ledger::create_accounts`].
     agreements(command: &AgreementCommand, now) -> Agreements(Vec<Outcome<AgreementStatus>>) {
         agreements(command, now)
     }
 
-    /// Asks the registry of payment files.
+    /// Sends a command to the payment file registry.
     ///
     /// # Errors
-    /// As [`Ledger::create_accounts`].
+    /// See [`Ledger::create_accounts`].
     batch(command: &BatchOrder, now) -> Batch(BatchReply) { plain(Body::Batch(command.encode()), now) }
 }

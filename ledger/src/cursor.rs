@@ -1,11 +1,11 @@
-//! A cursor: where a page of a statement ended, for the next one to begin.
+//! Pagination cursors for statements. A cursor marks the end of one page and the start of the next.
 //!
-//! It names the account, the direction, and the last entry by its place in the journal and its stamp. Every replica
-//! has the same journal, so a cursor outlives the node that gave it; another ledger or shard has another record in
-//! that place, and refuses it. To its holder it is an opaque text.
+//! A cursor holds the account, the direction, and the journal position and timestamp of the last entry. All
+//! replicas have the same journal, so a cursor outlives the node that issued it. Another ledger or shard has
+//! a different record at that position and rejects it. To clients it is an opaque string.
 //!
-//! **Invariants.** A page that begins at a cursor tells exactly the entries behind it, whatever was booked since.
-//! Tested in `ledger/tests/history`.
+//! **Invariants.** A page that starts at a cursor returns exactly the entries after it, regardless of what
+//! was booked since. Tested in `ledger/tests/history`.
 
 use crate::error::{LedgerResult, LedgerError};
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
@@ -14,18 +14,18 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// Which entries come first.
+/// The sort order of entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Direction {
-    /// As a statement on paper.
+    /// Chronological order, as on a printed statement.
     #[default]
     OldestFirst,
-    /// As a screen.
+    /// Reverse chronological order, as on a screen.
     NewestFirst,
 }
 
 impl Direction {
-    /// Whether newer entries come before older ones.
+    /// Returns whether newer entries come before older ones.
     pub fn is_reversed(self) -> bool {
         self == Self::NewestFirst
     }
@@ -38,7 +38,8 @@ impl Direction {
     }
 }
 
-/// Where a page of a statement ended, for the next one to begin. It outlives the node that gave it, and is refused by other books.
+/// The position at which the next page of a statement starts. It outlives the node that issued it, and other
+/// ledgers reject it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Cursor {
     pub(crate) account_id: AccountId,
@@ -56,12 +57,12 @@ fn cursor_error(reason: &dyn fmt::Display) -> LedgerError {
 }
 
 impl Cursor {
-    /// Of the last entry told.
+    /// Returns the timestamp of the last entry returned.
     pub fn stamp(&self) -> Timestamp {
         self.timestamp
     }
 
-    /// Whether it belongs to what is asked.
+    /// Checks that the cursor matches the query's account and direction.
     pub(crate) fn check(&self, account_id: AccountId, direction: Direction) -> LedgerResult<()> {
         if self.account_id != account_id {
             let reason =
@@ -75,7 +76,7 @@ impl Cursor {
         Ok(())
     }
 
-    /// Whether the record that stands in its place is the one it names.
+    /// Checks that the record at the cursor's position is the one that it refers to.
     pub(crate) fn check_record(&self, record: Option<&Transfer>) -> LedgerResult<()> {
         let is_match = |record: &&Transfer| {
             let accounts = [record.debit_account_id, record.credit_account_id];

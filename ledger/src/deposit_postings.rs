@@ -1,4 +1,5 @@
-//! What the bank posts to accounts that earn, and what the control accounts behind it are called.
+//! Descriptions of the bank's postings to interest-bearing accounts, and the names of the related control
+//! accounts.
 
 use fen_book::deposit::product::DepositRole;
 use fen_book::deposit::{ACCRUED_CODE, CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, SWEEP_CODE, TAX_CODE};
@@ -6,7 +7,7 @@ use fen_book::purpose::REST_CODE;
 use fen_book::receivables::{DISCOUNT_CODE, DUE_CODE, RECOURSE_CODE, SALE_CODE, is_discount_income};
 use fen_book::{AccountId, Transfer};
 
-/// What the bank's own postings are called, by the codes of their transfers.
+/// The descriptions of the bank's own postings, by transfer code.
 const POSTINGS: [(u16, &str); 8] = [
     (INTEREST_CODE, "interest"),
     (TAX_CODE, "tax on interest"),
@@ -18,14 +19,15 @@ const POSTINGS: [(u16, &str); 8] = [
     (DISCOUNT_CODE, "earned on a receivable"),
 ];
 
-/// What the bank posted to a deposit; `None` for what somebody else asked for.
+/// Returns the description of a bank posting to a deposit, or `None` for a client's transfer.
 pub fn deposit_posting(transfer: &Transfer) -> Option<&'static str> {
     let is_bank_posting = transfer.id.get() >> 64 == u128::from(u64::MAX);
     let found = POSTINGS.iter().find(|(code, _)| *code == transfer.code.get() && is_bank_posting);
     found.map(|(_, name)| *name)
 }
 
-/// What a payment was for that somebody made for a receivable, whose id is in `user_data_128`; `None` for any other transfer.
+/// Returns the description of a payment for a receivable, whose id is in `user_data_128`, or `None` for any
+/// other transfer.
 pub fn receivable_posting(transfer: &Transfer) -> Option<&'static str> {
     match transfer.code.get() {
         _ if transfer.user_data_128 == 0 => None,
@@ -36,7 +38,8 @@ pub fn receivable_posting(transfer: &Transfer) -> Option<&'static str> {
     }
 }
 
-/// What a control account of a deposit product is for, or the one for what receivables earn; `None` for another account.
+/// Returns the role of a deposit product's control account or of the receivables income account, or `None`
+/// for any other account.
 pub fn deposit_role(id: AccountId) -> Option<&'static str> {
     if is_discount_income(id) {
         return Some("receivable_income");

@@ -1,9 +1,8 @@
-//! One number for all the books: equal digests mean equal books, on every replica.
+//! A digest of the entire ledger. Equal digests mean equal state, on every replica.
 //!
-//! SHA-256 over the accounts, their limits, the open pending transfers, the loans, the journal and the
-//! registry of payment files: the hash of every sealed
-//! segment, then the records of the open chunk. The clock is not part of it, nor is what is only how the books are
-//! kept.
+//! The digest is SHA-256 over the accounts, their limits, the open pending transfers, the loans, the payment
+//! file registry and the journal (the hash of every sealed segment, then the records of the open chunk). It
+//! excludes the clock and details of the storage layout.
 
 use crate::shard::{Shard, touched_ids};
 use fen_book::accounts::shown;
@@ -12,7 +11,8 @@ use fen_store::segment::{self, SegmentHash};
 use sha2::{Digest, Sha256};
 use zerocopy::IntoBytes;
 
-/// The digest of the books. `sealed` are the hashes of the segments that the book no longer holds, in order.
+/// Computes the digest of a book. `sealed` holds the hashes of the segments that the book no longer holds, in
+/// order.
 pub(crate) fn digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] {
     let mut hasher = Sha256::new();
     hasher.update(b"fen books 1");
@@ -46,20 +46,20 @@ pub(crate) fn digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] {
 }
 
 impl Shard {
-    /// One number for all the books; equal books have equal numbers, on every replica.
+    /// Returns the digest of the entire state. Equal states have equal digests, on every replica.
     pub fn digest(&self) -> [u8; 32] {
         digest(self.book(), &sealed_below(self))
     }
 }
 
-/// The hashes of the segments that the book no longer holds, in order.
+/// Returns the hashes of the segments that the book no longer holds, in order.
 fn sealed_below(shard: &Shard) -> Vec<[u8; 32]> {
     let tail_start = shard.book().tail().chunks().next().map_or(0, |chunk| chunk.number);
     let hashes = shard.journal().segment_hashes().into_iter();
     hashes.filter(|(number, _)| *number < tail_start).map(|(_, hash)| *hash.bytes()).collect()
 }
 
-/// The hash that a chunk's segment has, or will have.
+/// Returns the hash that a chunk's segment has or will have.
 fn hash_of_chunk(chunk: &Chunk) -> [u8; 32] {
     *SegmentHash::of(&segment::encode(chunk, &touched_ids(chunk))).bytes()
 }

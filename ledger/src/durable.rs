@@ -1,4 +1,4 @@
-//! A ledger in a directory: recovery, and the threads that run it.
+//! A durable ledger in a directory: recovery, and the threads that run it.
 //!
 //! ```text
 //! callers -> log thread (stamps, one sync for all that wait) -> apply thread (owns the book) -> callers
@@ -32,18 +32,20 @@ use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// How long opening waits for the secondary indexes that are there.
+/// The maximum time that opening waits for existing secondary indexes.
 const INDEX_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How a durable ledger runs.
+/// The configuration of a durable ledger.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// Commands that may wait for the log thread; more callers block.
+    /// The maximum number of commands queued for the log thread. Further callers block.
     pub queue_commands_max: usize,
-    /// A checkpoint begins when so many bytes were logged since the last one, a day-end counted by its work; a restart after a crash replays at most
-    /// twice as much, one after the ledger was dropped an eighth.
+    /// The number of bytes logged since the last checkpoint that triggers the next one. A day-end is weighted
+    /// by its work. A restart replays at most twice this amount after a crash, and an eighth after the ledger
+    /// was dropped normally.
     pub checkpoint_bytes: u64,
-    /// Whether transfers by reference and accounts by customer are indexed; without, they are looked for.
+    /// Whether to index transfers by reference and accounts by customer. Without the indexes, such queries
+    /// scan.
     pub secondary_indexes: bool,
 }
 
@@ -64,16 +66,16 @@ pub(crate) struct Durable {
     lookup: Option<Arc<Lookup>>,
     identity: u64,
     recovery: Recovery,
-    /// Of all threads that write beside the book, but for the seal thread.
+    /// The disk space monitor for all background writers except the seal thread.
     disk_space: DiskSpace,
-    /// Of the seal thread.
+    /// The disk space monitor for the seal thread.
     seal_disk_space: DiskSpace,
-    /// Entries of the log that could not be read when it was opened.
+    /// The log entries that could not be decoded at opening.
     unreadable: Vec<MalformedEntry>,
-    /// Commands that failed an assertion.
+    /// The commands that were skipped because they failed an assertion.
     skipped: SkippedList,
     stop: StopReason,
-    /// Commands that were handed over.
+    /// The number of commands submitted.
     commands: AtomicU64,
 }
 
@@ -97,7 +99,7 @@ impl Durable {
         let (disk_space, seal_disk_space, stop) = (DiskSpace::default(), DiskSpace::default(), StopReason::default());
         let header = checkpoint_header(&store);
         let checkpointed_chunk = Arc::new(AtomicU32::new(header.book.chunk));
-        // Known before the first reader comes, and not only once the apply thread runs.
+        // Set this before the first read can arrive, rather than when the apply thread starts.
         let next_expiry = shard.book().next_expiry().unwrap_or(Timestamp::MAX);
         let next_expiry = Arc::new(AtomicU64::new(next_expiry.get()));
         let journal = Arc::clone(shard.journal());
@@ -169,7 +171,8 @@ impl Durable {
             };
             let (opened, ready) = bounded(1);
             threads.push(spawn("fen-lookup", &stop, move || feeder.run(&indexable_queue, &opened))?);
-            // Who asks at once should not have to look at everything; a slow or broken index hinders nobody.
+            // Wait briefly so that immediate queries need not scan. A slow or broken index must not block
+            // opening.
             let _ready_or_later = ready.recv_timeout(INDEX_TIMEOUT);
         }
         let submissions = Some(submissions);
@@ -212,7 +215,7 @@ impl Durable {
         self.skipped.all()
     }
 
-    /// Says why it stopped, once it has.
+    /// Returns the handle that reports why the ledger stopped, once it has.
     pub(crate) fn stop(&self) -> &StopReason {
         &self.stop
     }
@@ -229,7 +232,7 @@ impl Durable {
         self.clock.now()
     }
 
-    /// As [`Durable::submit`], where the queue has room; else the command comes back.
+    /// Like [`Durable::submit`], but returns the command instead of blocking if the queue is full.
     pub(crate) fn try_submit(
         &self,
         body: Body,
@@ -248,7 +251,7 @@ impl Durable {
         }
     }
 
-    /// Hands a command to the log; the answer comes when it is durable and applied.
+    /// Submits a command to the log. The reply arrives once it is durable and applied.
     pub(crate) fn submit(
         &self,
         body: Body,
@@ -262,15 +265,16 @@ impl Durable {
         Ok(receiver)
     }
 
-    /// Reads the shard between two commits, all that was answered before included. Money whose reservation has
-    /// lapsed by the clock is released first.
+    /// Reads the shard between two commits. The read sees every previously acknowledged command. Reservations
+    /// that have expired by the clock are released first.
     pub(crate) fn read<T: Send + 'static>(
         &self,
         reader: impl FnOnce(&Shard) -> T + Send + 'static,
     ) -> LedgerResult<T> {
         if self.next_expiry.load(Ordering::Acquire) <= self.clock.now().get() {
             match self.submit(Body::Pulse, None)?.recv().map_err(|_| self.stop.error())? {
-                // Reservations lapse when there is room again; questions are answered meanwhile.
+                // Reservations expire once disk space is available again. Queries are still served until
+                // then.
                 Ok(_) | Err(LedgerError::DiskFull(_)) => {}
                 Err(error) => return Err(error),
             }
@@ -285,7 +289,8 @@ impl Durable {
 }
 
 impl Drop for Durable {
-    /// Waits until what was submitted is durable, applied and answered, and until a checkpoint holds it where it is much.
+    /// Waits until all submitted commands are durable, applied and acknowledged. Also waits for a checkpoint
+    /// if much was logged since the last one.
     fn drop(&mut self) {
         self.submissions = None;
         self.disk_space.close();

@@ -1,70 +1,73 @@
-//! Why a ledger could not do what it was asked: a broken world, never a refusal (those are statuses).
+//! Ledger errors, such as I/O and storage failures. Rejected events are reported as statuses, not as errors.
 
 use std::sync::Arc;
 
-/// A fault. Cheap to clone: when the storage breaks, every caller gets the same one.
+/// A ledger error. It is cheap to clone, because every caller receives the same one when storage fails.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum LedgerError {
-    /// The directory cannot be opened as a ledger; the text names the place and says what to do.
+    /// The directory cannot be opened as a ledger. The message gives the path and the remedy.
     #[error("cannot open the ledger: {0}")]
     Open(Arc<str>),
-    /// Storage broke while the ledger ran; it stops, and nothing that was not answered is to be relied on.
+    /// Storage failed while the ledger was running. The ledger stops, and the outcome of unacknowledged
+    /// commands is unknown.
     #[error("the ledger has stopped: {0}")]
     Stopped(Arc<str>),
-    /// There is no room on the disk; nothing of the command was done, and it may be sent again.
+    /// The disk is full. The command was not applied and can be retried.
     #[error("the disk is full: {0}; make room and send the same command again")]
     DiskFull(Arc<str>),
-    /// A piece of history is damaged; the rest can be read.
+    /// Part of the history is corrupt. The rest is still readable.
     #[error("history cannot be read: {0}")]
     Damaged(Arc<str>),
-    /// A cursor that this question cannot go on from; the text says why.
+    /// The cursor is not valid for this query. The message gives the reason.
     #[error("the cursor is refused: {0}")]
     Cursor(Arc<str>),
-    /// More events than one command may hold.
+    /// The command has too many events.
     #[error("{count} events in one command; at most {max} are allowed: send them in several commands")]
     TooManyEvents {
-        /// How many came.
+        /// The number of events received.
         count: usize,
-        /// How many may come.
+        /// The maximum allowed.
         max: usize,
     },
-    /// More bytes than an entry of the log may hold.
+    /// The command is too large for a log entry.
     #[error("{bytes} bytes in one command; at most {max} are allowed: send its events in several commands")]
     TooLarge {
-        /// How many came.
+        /// The number of bytes received.
         bytes: usize,
-        /// How many may come.
+        /// The maximum allowed.
         max: usize,
     },
-    /// Bytes that are no command, or a command that fails an assertion of this release; nothing was done, and the ledger goes on.
+    /// The command is malformed or fails an assertion in this release. Nothing was applied, and the ledger
+    /// keeps running.
     #[error("this command cannot be carried out: {0}")]
     Unreadable(Arc<str>),
-    /// Only an in-memory ledger's clock can be moved by hand.
+    /// Only an in-memory ledger's clock can be advanced manually.
     #[error("only an in-memory ledger's clock can be moved: a durable one follows the machine's")]
     ClockIsNotOurs,
-    /// The clock would pass the largest stamp.
+    /// The clock would exceed the maximum timestamp.
     #[error("the clock cannot move past 2^63 - 1 nanoseconds")]
     ClockAtItsEnd,
 }
 
-/// What helps after a [`Fault`]. Later releases may know more.
+/// The recommended response to a [`LedgerError`]. Later releases may add variants.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[non_exhaustive]
 pub enum Remedy {
-    /// Nothing was done; the same command will do once its cause is gone.
+    /// Nothing was applied. Retry the same command once the cause is resolved.
     SendAgain,
-    /// Nothing was done; the same events in several commands will do.
+    /// Nothing was applied. Split the events across several commands.
     SendLess,
-    /// The ledger has to be opened anew. What was not answered is sent again then, under the same ids: what was done answers `exists`.
+    /// Reopen the ledger, then resend unacknowledged commands with the same ids. Events that were already
+    /// applied return `exists`.
     OpenAgain,
-    /// What was asked for is wrong, and will be the next time.
+    /// The request is invalid and will fail again.
     CorrectTheRequest,
-    /// Somebody has to look at the machine, as the fault's words say.
+    /// An operator must inspect the machine, as described in the error message.
     CallTheOperator,
 }
 
 impl LedgerError {
-    /// What helps.
+    /// Returns the recommended response to this error.
     pub const fn remedy(&self) -> Remedy {
         match self {
             Self::DiskFull(_) => Remedy::SendAgain,
@@ -77,16 +80,16 @@ impl LedgerError {
         }
     }
 
-    /// Whether the very same command may be sent again, under the same ids, without anybody having changed it.
+    /// Returns whether the same command can be retried unchanged, with the same ids.
     pub const fn is_worth_trying_again(&self) -> bool {
         matches!(self.remedy(), Remedy::SendAgain | Remedy::OpenAgain)
     }
 }
 
-/// How the ledger's calls end.
+/// The result type of ledger calls.
 pub type LedgerResult<T> = Result<T, LedgerError>;
 
-/// Each piece that could not be read is named once, however often it was met.
+/// Removes duplicate error messages, so that each unreadable part is reported once.
 pub(crate) fn dedup_messages(errors: Vec<Arc<str>>) -> Vec<Arc<str>> {
     let mut unique: Vec<Arc<str>> = Vec::new();
     for error in errors {
@@ -97,7 +100,7 @@ pub(crate) fn dedup_messages(errors: Vec<Arc<str>>) -> Vec<Arc<str>> {
     unique
 }
 
-/// Any fault's words, shared.
+/// Converts any error to a shared message string.
 pub(crate) fn error_message(error: &dyn std::fmt::Display) -> Arc<str> {
     Arc::from(error.to_string())
 }

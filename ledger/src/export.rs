@@ -1,11 +1,13 @@
-//! All records of a range, one after another, for other tools: sealed ones from the journal, then those in memory.
+//! Streams all records in a range for external tools: first the sealed ones from the journal, then those in
+//! memory.
 //!
-//! **Invariants.** One moment: what is posted after the export began is not in it. Memory is bounded by a block and
-//! the records of the tail. A damaged piece is told as a fault in its place, and the export goes on behind it.
+//! **Invariants.** An export is a snapshot and excludes anything posted after it started. Memory use is
+//! bounded by one block plus the records of the tail. A corrupt part is reported as an error at its position,
+//! and the export continues after it.
 //!
-//! Every record but the marks of burned ids and non-money records: transfers, posts, voids, expiries. So posted amounts add up to the trial
-//! balance, and pendings less what ended them to what is reserved. Tested in `ledger/tests/export.rs` and, through
-//! other tools, by `ops/export/check`.
+//! The export contains transfers, posts, voids and expiries, but not burned ids or non-money records. Posted
+//! amounts therefore add up to the trial balance, and pending amounts less their resolutions to the amount
+//! reserved. Tested in `ledger/tests/export.rs` and, with external tools, by `ops/export/check`.
 
 use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::past::Past;
@@ -20,34 +22,34 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// What is asked for; an empty list asks for all.
+/// The filter of an export. An empty list matches everything.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ExportRequest {
-    /// Which records, by stamp or by a business date.
+    /// The range of records, by timestamp or business date.
     pub period: Period,
-    /// In these ledgers.
+    /// The ledgers to include.
     pub ledgers: Vec<LedgerCode>,
-    /// Touching one of these accounts.
+    /// The accounts to include. A record matches if it touches any of them.
     pub accounts: Vec<AccountId>,
 }
 
-/// What a record does.
+/// The effect of a record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RecordKind {
     /// Moves its amount.
     Posted,
     /// Reserves its amount.
     Pending,
-    /// Moves its amount and ends the reservation `pending_id`.
+    /// Moves its amount and resolves the reservation `pending_id`.
     PostPending,
-    /// Ends the reservation `pending_id`.
+    /// Voids the reservation `pending_id`.
     VoidPending,
-    /// The reservation `pending_id` has lapsed.
+    /// The reservation `pending_id` has expired.
     Expired,
 }
 
 impl RecordKind {
-    /// Of a record that is no burned id and no non-money record.
+    /// Classifies a record. It must not be a burned id or a non-money record.
     pub fn of(record: &Transfer) -> Self {
         let has = |flag| record.flags.contains(flag);
         if has(TransferFlags::EXPIRY) {
@@ -63,7 +65,7 @@ impl RecordKind {
         }
     }
 
-    /// As it is written in exports.
+    /// Returns the name used in exports.
     pub fn name(self) -> &'static str {
         match self {
             Self::Posted => "posted",
@@ -78,20 +80,21 @@ impl RecordKind {
 /// A record with its dates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ExportLine {
-    /// Its number in the journal.
+    /// The record's number in the journal.
     pub number: RecordNumber,
-    /// As the journal has it.
+    /// The record as stored in the journal.
     pub record: Transfer,
     /// The business date on which it was booked.
     pub booked_on: BusinessDate,
-    /// The day from which it counts.
+    /// The value date.
     pub value_on: BusinessDate,
 }
 
-/// All records of a range as of now, oldest first.
+/// Exports a snapshot of all records in a range, oldest first.
 ///
 /// # Errors
-/// [`Fault::Stopped`]. A damaged piece is a fault in its place.
+/// Returns [`LedgerError::Stopped`] if the ledger has stopped. The iterator reports a corrupt part as an
+/// error at its position.
 pub fn export<P: Past>(history: &P, request: ExportRequest) -> LedgerResult<Export<'_>> {
     let period = request.period;
     let (start, tail) = history.look(move |book| (ExportStart::of(book, &period), TailRecords::of(book)))?;
@@ -99,39 +102,39 @@ pub fn export<P: Past>(history: &P, request: ExportRequest) -> LedgerResult<Expo
     Ok(Export::new(history.journal(), start, numbers, tail.into_records(), request))
 }
 
-/// The most lines on a page.
+/// The maximum number of lines on a page.
 pub const LINES_MAX: u32 = 8_189;
-/// A page looks at so many records at most, whatever of them is asked for.
+/// The maximum number of records scanned for one page, whether or not they match.
 const RECORDS_PER_PAGE: u64 = 1 << 19;
 
-/// Which page of an export.
+/// A request for one page of an export.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct PageRequest {
-    /// The first record that may be on it.
+    /// The first record that the page may contain.
     pub from: RecordNumber,
-    /// What the first page told: records from this one on are not told. `None` is what there is now.
+    /// The exclusive upper bound returned by the first page. `None` means the current end of the journal.
     pub below: Option<RecordNumber>,
-    /// At most so many lines.
+    /// The maximum number of lines.
     pub lines_max: u32,
 }
 
-/// A page of an export, for callers that cannot keep one open.
+/// One page of an export, for callers that cannot keep an iterator open.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ExportPage {
-    /// Oldest first.
+    /// The lines, oldest first.
     pub lines: Vec<ExportLine>,
-    /// Where the next page begins; nothing at the end.
+    /// The start of the next page, or `None` on the last page.
     pub next: Option<RecordNumber>,
-    /// Records from this one on are not told, on later pages either.
+    /// The exclusive upper bound for this and all later pages.
     pub below: RecordNumber,
-    /// Each piece of history that could not be read, in words.
+    /// An error message for each part of history that could not be read.
     pub faults: Vec<Arc<str>>,
 }
 
-/// A page of all records of a range.
+/// Returns one page of the records in a range.
 ///
 /// # Errors
-/// [`Fault::Stopped`].
+/// Returns [`LedgerError::Stopped`] if the ledger has stopped.
 pub fn page(history: &impl Past, request: &ExportRequest, page_request: PageRequest) -> LedgerResult<ExportPage> {
     let period = request.period;
     let (start, size) = history.look(move |book| (ExportStart::of(book, &period), record_count(book)))?;
@@ -177,13 +180,13 @@ fn tail_records_in(book: &Book, numbers: Range<RecordNumber>) -> Vec<(RecordNumb
     found
 }
 
-/// How many records there are.
+/// Returns the total number of records.
 fn record_count(book: &Book) -> RecordNumber {
     let open = book.tail().open_chunk();
     RecordNumber::new(open.first().get() + u64::try_from(open.records.len()).unwrap_or(u64::MAX))
 }
 
-/// What the book tells when an export begins.
+/// The state captured from the book at the start of an export.
 struct ExportStart {
     first: Timestamp,
     end: Option<Timestamp>,
@@ -196,7 +199,7 @@ impl ExportStart {
     fn of(book: &Book, period: &Period) -> Self {
         let (mut first, end) = timestamps(period, book);
         let explicit_value_dates = book.said_value_dates(None);
-        // What counts later than it was booked may have been booked at any time before.
+        // A future-dated transfer may have been booked at any earlier time.
         if let Period::Valued { first: from, .. } = period
             && explicit_value_dates.values().any(|on| on >= from)
         {
@@ -205,7 +208,8 @@ impl ExportStart {
         Self { first, end, days: book.loans().days().clone(), explicit_value_dates, tail_start: book.tail_start() }
     }
 
-    /// Where the range begins; with the piece that tells it, where that is damaged.
+    /// Returns the first record of the range, or the start of the part that contains it if that part is
+    /// corrupt.
     fn first_record(&self, journal: Option<&Journal>) -> RecordNumber {
         journal.map_or(RecordNumber::ZERO, |journal| journal.numbers_at_timestamp(self.first).start)
     }
@@ -213,21 +217,21 @@ impl ExportStart {
 
 type RecordIter<'a> = Box<dyn Iterator<Item = LedgerResult<(RecordNumber, Transfer)>> + 'a>;
 
-/// See the module's words.
+/// An iterator over exported records. See the module documentation.
 pub struct Export<'a> {
     request: ExportRequest,
     first: Timestamp,
     end: Option<Timestamp>,
     days: BankDays,
-    /// From which day a transfer counts, where that was said.
+    /// The value dates that were set explicitly, by transfer.
     explicit_value_dates: BTreeMap<TransferId, BusinessDate>,
     records: RecordIter<'a>,
-    /// What lies behind is later than what is asked for.
+    /// Whether all remaining records are past the requested range.
     is_finished: bool,
 }
 
 impl<'a> Export<'a> {
-    /// `numbers` are those of the sealed records; those in memory follow them.
+    /// Creates an export. `numbers` is the range of sealed records, and the in-memory records follow them.
     fn new(
         journal: Option<&'a Journal>,
         start: ExportStart,
@@ -282,7 +286,7 @@ impl Iterator for Export<'_> {
                 Ok(found) => found,
                 Err(error) => return Some(Err(error)),
             };
-            // Stamps never fall along the journal.
+            // Timestamps never decrease along the journal.
             if self.end.is_some_and(|end| record.timestamp >= end) {
                 self.is_finished = true;
                 return None;

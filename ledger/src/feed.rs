@@ -1,22 +1,24 @@
-//! The change feed: every applied command, in order, from any point of history on.
+//! The change feed: every applied command, in order, starting from any point in history.
 //!
-//! Told are accounts as they are opened, and the records of the journal: a transfer (a plain one, a reservation, a post, a
-//! void, a posting of a loan event or of day-end), an expiry, the mark of a refused id, and the non-money records of what moves no
-//! money: limits, products, loan events beyond paying out and repaying, business dates, orders to the registry of payment
-//! files. The feed is pulled: a page, and the position where the next one begins. Who
-//! keeps the position after having dealt with the page gets every change at least once, whatever breaks.
+//! The feed contains newly opened accounts and the journal's records: transfers (plain, pending, post, void,
+//! and postings of loan events or day-end), expiries, markers for rejected ids, and non-money records
+//! (limits, products, loan events other than disbursements and repayments, business dates, payment file
+//! registry commands). The feed is pull-based: each request returns a page and the position of the next. A
+//! consumer that stores the position after processing the page gets at-least-once delivery under any failure.
 //!
-//! A position counts what lies before it: accounts and records. The journal and the order of accounts are the same on
-//! every replica, so a position outlives the node that gave it. It bears the stamp of what was told last, a record or an
-//! account: a ledger that has something else there refuses it. Accounts and records are merged by their stamps. A non-money record
-//! takes several records and is told with its last one; no page ends within one.
+//! A position counts the accounts and records before it. The journal and the order of accounts are identical
+//! on every replica, so a position stays valid beyond the node that issued it. It also carries the timestamp
+//! of the last record or account returned, and a ledger with different content at that point rejects it.
+//! Accounts and records are merged by timestamp. A non-money record spans several records and is returned
+//! with its last one. A page never ends inside one.
 //!
-//! **Invariants.** Pages laid end to end tell every change once. What a filter leaves out still moves the position on. A
-//! damaged piece is named as a gap, with the records that are missing, and the feed goes on behind it.
+//! **Invariants.** Consecutive pages contain every change exactly once. Filtered-out changes still advance
+//! the position. A corrupt range is reported as a gap with the missing record numbers, and the feed continues
+//! after it.
 //!
-//! Limits: [`CHANGES_MAX`] changes a page, and [`LOOKED_AT_MAX`] looked at. Paying out and repaying are told by their
-//! transfers, which bear the event's id, loan, act, day and amount; terms that a loan was given beyond its product's are
-//! with the loan. Tested in `ledger/tests/history`.
+//! Limits: a page has at most [`CHANGES_MAX`] changes and scans at most [`LOOKED_AT_MAX`]. Disbursements and
+//! repayments appear as their transfers, which carry the event's id, loan, operation, date and amount. Terms
+//! that a loan has in addition to its product's are stored with the loan. Tested in `ledger/tests/history`.
 
 use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::past::Past;
@@ -32,17 +34,17 @@ use std::ops::Range;
 use std::str::FromStr;
 use std::sync::Arc;
 
-/// The most changes of a page.
+/// Maximum number of changes per page.
 pub const CHANGES_MAX: u32 = 8_189;
-/// The most records that a page looks at, so that a filter that hardly anything passes does not hold the caller.
+/// Maximum number of records scanned per page, so that a very selective filter does not block the caller.
 pub const LOOKED_AT_MAX: u64 = 1 << 20;
 
-/// A place in the feed; the default is its beginning.
+/// A position in the feed. The default is the beginning.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub struct FeedPosition {
     records: u64,
     accounts: u64,
-    /// Of what was told last, a record or an account.
+    /// The timestamp of the last record or account returned.
     timestamp: Timestamp,
 }
 
@@ -50,7 +52,8 @@ impl FeedPosition {
     /// The beginning of history.
     pub const BEGIN: Self = Self { records: 0, accounts: 0, timestamp: Timestamp::ZERO };
 
-    /// Behind so many records, the last of which bears that stamp, and so many accounts.
+    /// Creates the position after `records` records, the last of which has timestamp `timestamp`, and
+    /// `accounts` accounts.
     pub const fn behind(records: u64, accounts: u64, timestamp: Timestamp) -> Self {
         Self { records, accounts, timestamp }
     }
@@ -76,58 +79,59 @@ impl FromStr for FeedPosition {
     }
 }
 
-/// What is asked for. `None` is no test.
+/// A feed request. A filter field of `None` matches everything.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct FeedRequest {
-    /// Where the last page ended.
+    /// The position at which the previous page ended.
     pub from: FeedPosition,
-    /// At most so many changes; [`CHANGES_MAX`] at most, and where it is zero.
+    /// Maximum number of changes, capped at [`CHANGES_MAX`]. Zero means the cap.
     pub limit: u32,
     /// Currency or asset.
     pub ledger: Option<u32>,
     /// The code of a transfer or an account.
     pub code: Option<u16>,
-    /// Postings of loans of this product, and its control accounts.
+    /// Selects this product's loan postings and control accounts.
     pub product: Option<ProductId>,
 }
 
-// What the book shows of the records of the tail holds any non-money record whole, so a page that begins with one can tell it.
+// The tail records read from the book can hold any complete non-money record, so a page that starts with one
+// can always return it.
 const _: () = assert!(NON_MONEY_RECORDS_MAX < 8_189, "a non-money record fits a page");
 
-/// What changed.
+/// One change in the feed.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Change {
-    /// An account was opened; shown as it was then, with nothing on it.
+    /// An account was opened. Shown in its initial state, with zero balances.
     Opened(Account),
     /// A transfer was booked, reserved, posted or voided.
     Transfer(Transfer),
-    /// A reservation lapsed; the pending transfer is `pending_id`.
+    /// A pending transfer expired. Its id is in `pending_id`.
     Expired(Transfer),
-    /// A refused transfer's id is spent.
+    /// A rejected transfer's id was consumed.
     Burned(Transfer),
-    /// A command was applied that moved no money.
+    /// A command that moved no money was applied.
     Applied(NonMoneyRecord),
 }
 
-/// A stretch of the journal that could not be read.
+/// A range of the journal that could not be read.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Gap {
-    /// The records that are missing.
+    /// The missing records.
     pub records: Range<RecordNumber>,
-    /// Why.
+    /// The cause.
     pub reason: Arc<str>,
 }
 
 /// A page of the feed.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct FeedPage {
-    /// Each with the position behind it.
+    /// The changes, each with the position after it.
     pub changes: Vec<(FeedPosition, Change)>,
-    /// Where the next page begins.
+    /// The start of the next page.
     pub next: FeedPosition,
-    /// Whether all that has happened is told.
+    /// Whether the feed has caught up with the ledger.
     pub is_end: bool,
-    /// What could not be read.
+    /// The ranges that could not be read.
     pub gaps: Vec<Gap>,
 }
 
@@ -157,7 +161,7 @@ impl FeedRequest {
     }
 }
 
-/// Whether an account is a control account of a product.
+/// Returns whether an account is one of a product's control accounts.
 fn is_control_account_of(product: ProductId, id: AccountId) -> bool {
     let lower = id.get() & u128::from(u64::MAX);
     id.get() >> 64 == u128::from(u64::MAX) && lower >> 8 == u128::from(product_bits(product))
@@ -173,18 +177,18 @@ fn change(record: Transfer) -> Change {
     }
 }
 
-/// What the book tells of a page.
+/// The part of a page that comes from the book.
 struct TailPage {
-    /// The accounts from the position on, as many as the page can need.
+    /// The accounts from the position onwards, as many as the page can need.
     accounts: Vec<Account>,
     tail_start: u64,
-    /// The stamp of the last record before the position, where it is still in memory.
+    /// The timestamp of the last record before the position, if it is still in memory.
     last_booked: Option<Timestamp>,
-    /// The stamp of the last account before the position.
+    /// The timestamp of the last account before the position.
     last_opened: Option<Timestamp>,
-    /// The records from the position, or from the first one of the tail on.
+    /// The records from the position, or from the start of the tail if that is later.
     tail: Vec<Transfer>,
-    /// How many accounts and records there are.
+    /// The total numbers of accounts and records.
     totals: [u64; 2],
 }
 
@@ -192,7 +196,7 @@ fn to_u64(index: usize) -> u64 {
     u64::try_from(index).unwrap_or(u64::MAX)
 }
 
-/// The record just before a position.
+/// Returns the number of the record just before a position.
 fn last_before(position: &FeedPosition) -> Option<RecordNumber> {
     position.records.checked_sub(1).map(RecordNumber::new)
 }
@@ -238,17 +242,17 @@ fn read_tail_page(book: &Book, from: &FeedPosition) -> TailPage {
     }
 }
 
-/// A page being made.
+/// A page under construction.
 struct PageBuilder {
     request: FeedRequest,
     accounts: std::vec::IntoIter<Account>,
     last_opened: Timestamp,
-    /// Whether the accounts at hand are all there are.
+    /// Whether `accounts` includes all remaining accounts.
     has_all_accounts: bool,
     output: FeedPage,
     scanned: u64,
     non_money_records: NonMoneyReader,
-    /// Where the non-money record begins that is being read.
+    /// The start of the non-money record currently being read.
     non_money_from: FeedPosition,
 }
 
@@ -259,7 +263,7 @@ impl PageBuilder {
         self.output.changes.len() >= limit || self.scanned >= LOOKED_AT_MAX
     }
 
-    /// Tells the accounts that were opened before a stamp. `false` where the page is full before they are told.
+    /// Adds the accounts opened before a timestamp. Returns `false` if the page fills up first.
     fn push_accounts(&mut self, before: Timestamp) -> bool {
         loop {
             match self.accounts.as_slice().first() {
@@ -283,7 +287,7 @@ impl PageBuilder {
         }
     }
 
-    /// Tells a record. `false` where the page is full before it is told.
+    /// Adds a record. Returns `false` if the page fills up first.
     fn push_record(&mut self, number: u64, record: Transfer) -> bool {
         if record.flags.contains(TransferFlags::NON_MONEY) {
             return self.push_non_money(number, &record);
@@ -301,11 +305,13 @@ impl PageBuilder {
         true
     }
 
-    /// Takes a part of a non-money record, and tells the record with its last one. `false` where the page is full before it begins.
+    /// Consumes a part of a non-money record, and adds the record at its last part. Returns `false` if the
+    /// page fills up before the record starts.
     fn push_non_money(&mut self, number: u64, record: &Transfer) -> bool {
         if !record.code.is_zero() {
             self.abandon_non_money();
-            // It bears the stamp of the transfer before it; its own tells which accounts were open.
+            // The record has the preceding transfer's timestamp. The command's own timestamp determines which
+            // accounts were open.
             let after_command = Timestamp::new(record.user_data_64.saturating_add(1));
             if !self.push_accounts(after_command) || self.is_full() {
                 return false;
@@ -325,7 +331,7 @@ impl PageBuilder {
         true
     }
 
-    /// What of a non-money record was read is told as missing where the rest of it is.
+    /// Reports a partially read non-money record as a gap, because the rest of it is missing.
     fn abandon_non_money(&mut self) {
         if self.non_money_records.is_within() {
             self.non_money_records.lose();
@@ -333,7 +339,7 @@ impl PageBuilder {
         }
     }
 
-    /// Notes parts of a non-money record that cannot be told, as the rest of it is missing.
+    /// Records a gap for parts of a non-money record whose other parts are missing.
     fn record_orphan_gap(&mut self, missing: Range<u64>) {
         let records = RecordNumber::new(missing.start)..RecordNumber::new(missing.end);
         match self.output.gaps.last_mut() {
@@ -346,7 +352,7 @@ impl PageBuilder {
         }
     }
 
-    /// Tells what is sealed, up to the first record of the tail. `false` where the page is full before.
+    /// Adds sealed records up to the start of the tail. Returns `false` if the page fills up first.
     fn push_sealed(&mut self, journal: &Journal, below: u64) -> bool {
         let mut expected = self.output.next.records;
         let mut reason: Option<Arc<str>> = None;
@@ -365,7 +371,7 @@ impl PageBuilder {
         }
         if expected < below {
             self.record_gap(expected..below, reason);
-            // The last record's stamp is not known.
+            // The last record's timestamp is unknown.
             (self.output.next.records, self.output.next.timestamp) = (below, self.last_opened);
         }
         true
@@ -380,7 +386,7 @@ impl PageBuilder {
     }
 }
 
-/// The page, from what the book told and what the journal has.
+/// Builds the page from the book's part and the journal.
 fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest) -> LedgerResult<FeedPage> {
     let [accounts, records] = tail_page.totals;
     let from = request.from;
@@ -393,7 +399,7 @@ fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest)
         let sealed = || journal?.record(last?).ok().map(|record| record.timestamp);
         let is_mismatch = match tail_page.last_booked.or_else(sealed) {
             Some(timestamp) => timestamp != from.timestamp,
-            // Where the piece is damaged that would tell, the position is taken at its word.
+            // If the segment needed for this check is corrupt, trust the position.
             None => last.is_none(),
         };
         if is_mismatch {
@@ -418,7 +424,7 @@ fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest)
     let begin = page.output.next.records;
     let is_complete = reached && (begin..).zip(tail_page.tail).all(|(number, record)| page.push_record(number, record));
     if page.non_money_records.is_within() {
-        // The book showed no more of it: the next page begins with it.
+        // The tail excerpt ended inside the record, so the next page starts with it.
         page.output.next = page.non_money_from;
     }
     let is_complete = is_complete && page.output.next.records == records && page.push_accounts(Timestamp::MAX);
@@ -427,10 +433,11 @@ fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest)
     Ok(page)
 }
 
-/// What happened from a position on, oldest first.
+/// Returns the changes from a position onwards, oldest first.
 ///
 /// # Errors
-/// [`Fault::Stopped`]; [`Fault::Cursor`], where the position is from another ledger or shard.
+/// Returns [`LedgerError::Stopped`], or [`LedgerError::Cursor`] if the position is from another ledger or
+/// shard.
 pub fn page(past: &impl Past, request: &FeedRequest) -> LedgerResult<FeedPage> {
     let from = request.from;
     let tail_page = past.look(move |book| read_tail_page(book, &from))?;

@@ -1,4 +1,4 @@
-//! The file that says what a directory is: a ledger, of which format, and which one.
+//! The `FORMAT` file, which marks a directory as a ledger and records its format version and identity.
 
 use crate::error::{LedgerResult, LedgerError, error_message};
 use fen_store::disk::Disk;
@@ -7,15 +7,15 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// The format that this release writes, and the only one that it reads: what an older one has in its log would give
-/// another journal today, as the journal tells more since.
+/// The format version that this release writes, and the only one that it reads. Replaying an older format's
+/// log would now produce a different journal, because the journal records more than it used to.
 pub const VERSION: u32 = 2;
 const NAME: &str = "FORMAT";
 const SIZE_MAX: u64 = 4096;
 
-/// What the file says.
+/// The parsed contents of the file.
 pub(crate) struct Format {
-    /// Written into every log segment, so that another ledger's log is never taken for this one's.
+    /// Written into every log segment, so that another ledger's log is never mistaken for this one's.
     pub(crate) identity: u64,
 }
 
@@ -23,7 +23,7 @@ fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
     LedgerError::Open(error_message(error))
 }
 
-/// Reads the file, or makes it in a directory that has none.
+/// Reads the file, or creates it if the directory has none.
 pub(crate) fn check_or_create(disk: &Arc<dyn Disk>) -> LedgerResult<Format> {
     match disk.open(Path::new(NAME)) {
         Ok(file) => {

@@ -1,4 +1,5 @@
-//! Questions about the past: records of the tail from the book first, then sealed ones from the journal, as one answer.
+//! History queries. Each combines tail records from the book with sealed records from the journal into one
+//! result.
 
 use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::lookup::sealed_transfers;
@@ -10,14 +11,14 @@ use fen_book::{
 use fen_lookup::Lookup;
 use fen_store::journal::Journal;
 
-// Names of the first release.
+// Names from the first release.
 #[doc(hidden)]
 pub use {
     TailPart as YoungPart, tail_balances as young_balances, tail_lookup as young_lookup,
     tail_query as young_query, tail_transfers as young_transfers,
 };
 
-/// What the book knows of one account's entries, and where the journal goes on.
+/// An account's entries in the book's tail, and where its history continues in the journal.
 pub struct TailPart<T> {
     tail: Vec<T>,
     slot: AccountSlot,
@@ -25,13 +26,13 @@ pub struct TailPart<T> {
 }
 
 impl<T> TailPart<T> {
-    /// All there is, where nothing is sealed.
+    /// Returns the tail entries, which are the whole history if nothing is sealed.
     pub fn into_tail(self) -> Vec<T> {
         self.tail
     }
 }
 
-/// The part in memory of an account's transfers.
+/// Returns the in-memory part of an account's transfers.
 pub fn tail_transfers(book: &Book, filter: &AccountFilter) -> Option<TailPart<Transfer>> {
     filter.range()?;
     let slot = book.accounts().slot_of(filter.account_id)?;
@@ -39,7 +40,7 @@ pub fn tail_transfers(book: &Book, filter: &AccountFilter) -> Option<TailPart<Tr
     Some(TailPart { tail, slot, newest_sealed: book.newest_sealed_chunk_of(slot).checked_sub(1) })
 }
 
-/// The part in memory of an account's balances; an account without the history flag has none to show.
+/// Returns the in-memory part of an account's balance history. An account without the history flag has none.
 pub fn tail_balances(book: &Book, filter: &AccountFilter) -> Option<TailPart<BalanceLine>> {
     filter.range()?;
     let slot = book.accounts().slot_of(filter.account_id)?;
@@ -50,7 +51,7 @@ pub fn tail_balances(book: &Book, filter: &AccountFilter) -> Option<TailPart<Bal
     Some(TailPart { tail, slot, newest_sealed: book.newest_sealed_chunk_of(slot).checked_sub(1) })
 }
 
-/// Joins the part in memory with what `sealed` yields, in the filter's order, up to its limit.
+/// Combines the in-memory part with the items from `sealed`, in the filter's order and up to its limit.
 fn join<T>(
     tail: Vec<T>,
     reversed: bool,
@@ -78,10 +79,10 @@ fn corruption_error(error: &dyn std::fmt::Display) -> LedgerError {
     LedgerError::Damaged(error_message(error))
 }
 
-/// An account's transfers: the part in memory, joined with what the journal has.
+/// Returns an account's transfers from the in-memory part and the journal.
 ///
 /// # Errors
-/// [`Fault::Damaged`], where a segment cannot be read.
+/// Returns [`LedgerError::Damaged`] if a segment cannot be read.
 pub fn account_transfers(
     journal: &Journal,
     part: TailPart<Transfer>,
@@ -93,10 +94,10 @@ pub fn account_transfers(
     join(part.tail, filter.reversed, filter.limit, sealed)
 }
 
-/// An account's balances: the part in memory, joined with what the journal has.
+/// Returns an account's balance history from the in-memory part and the journal.
 ///
 /// # Errors
-/// [`Fault::Damaged`], where a segment cannot be read.
+/// Returns [`LedgerError::Damaged`] if a segment cannot be read.
 pub fn account_balances(
     journal: &Journal,
     part: TailPart<BalanceLine>,
@@ -112,15 +113,15 @@ pub fn account_balances(
     join(part.tail, filter.reversed, filter.limit, sealed)
 }
 
-/// Transfers of the tail, and the number of the first record of the tail.
+/// Returns the matching transfers in the tail, and the number of the tail's first record.
 pub fn tail_query(book: &Book, filter: &QueryFilter) -> (Vec<Transfer>, RecordNumber) {
     (book.query_tail_transfers(filter), book.tail_start())
 }
 
-/// Transfers that pass a filter.
+/// Returns the transfers that match a filter.
 ///
 /// # Errors
-/// [`Fault::Stopped`], [`Fault::Damaged`].
+/// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
 pub fn query(past: &impl Past, filter: &QueryFilter) -> LedgerResult<Vec<Transfer>> {
     let query_filter = *filter;
     let tail = past.look(move |book| tail_query(book, &query_filter))?;
@@ -130,10 +131,10 @@ pub fn query(past: &impl Past, filter: &QueryFilter) -> LedgerResult<Vec<Transfe
     }
 }
 
-/// Transfers that pass a filter: the part in memory, joined with what the journal has.
+/// Returns the transfers that match a filter, from the in-memory part and the journal.
 ///
 /// # Errors
-/// [`Fault::Damaged`], where a segment cannot be read.
+/// Returns [`LedgerError::Damaged`] if a segment cannot be read.
 pub fn query_transfers(
     journal: &Journal,
     lookup: Option<&Lookup>,
@@ -148,10 +149,10 @@ pub fn query_transfers(
     join(tail, filter.reversed, filter.limit, sealed)
 }
 
-/// Transfers by id; `None` for what is none.
+/// Looks up transfers by id. Unknown ids give `None`.
 ///
 /// # Errors
-/// [`Fault::Stopped`], [`Fault::Damaged`].
+/// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
 pub fn lookup(past: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec<Option<Transfer>>> {
     let owned_ids = ids.to_vec();
     let tail = past.look(move |book| tail_lookup(book, &owned_ids))?;
@@ -161,15 +162,15 @@ pub fn lookup(past: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec<Option<T
     }
 }
 
-/// Transfers of the tail by id; burned ids are no transfers.
+/// Looks up records in the tail by id. Burned ids are not transfers.
 pub fn tail_lookup(book: &Book, ids: &[TransferId]) -> Vec<Option<Transfer>> {
     ids.iter().map(|id| book.tail().find(*id).copied()).collect()
 }
 
-/// Transfers by id: those that were found in memory, and the rest from the journal.
+/// Completes a lookup by id, reading from the journal the transfers that were not found in memory.
 ///
 /// # Errors
-/// [`Fault::Damaged`], where a segment cannot be read.
+/// Returns [`LedgerError::Damaged`] if a segment cannot be read.
 pub fn lookup_transfers(
     journal: &Journal,
     ids: &[TransferId],
@@ -183,7 +184,7 @@ pub fn lookup_transfers(
     Ok(only_transfers(found))
 }
 
-/// Burned ids are not shown.
+/// Filters out burned ids.
 pub fn only_transfers(found: Vec<Option<Transfer>>) -> Vec<Option<Transfer>> {
     found.into_iter().map(|record| record.filter(Transfer::is_transfer)).collect()
 }

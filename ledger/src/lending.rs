@@ -1,7 +1,8 @@
-//! Everything that lending takes, from one place: products, loan orders and their terms.
+//! Re-exports everything needed for lending: products, loan commands and their terms.
 //!
-//! [`Ledger::loans`](crate::Ledger::loans) takes a [`LoanCommand`]; [`Ledger::lookup_loans`](crate::Ledger::lookup_loans)
-//! shows loans. `examples/lender.rs` walks a loan from its product to its last instalment.
+//! [`Ledger::loans`](crate::Ledger::loans) executes a [`LoanCommand`], and
+//! [`Ledger::lookup_loans`](crate::Ledger::lookup_loans) returns loans. `examples/lender.rs` follows a loan
+//! from its product to its last instalment.
 
 pub use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
 pub use fen_book::loan::classes::Classes;

@@ -1,4 +1,4 @@
-//! An embeddable, durable double-entry ledger. No async runtime is needed; threads are its own.
+//! An embeddable, durable double-entry ledger. It manages its own threads and needs no async runtime.
 //!
 //! ```
 //! use fen_ledger::{Account, AccountFlags, AccountId, AllCreated, Amount, Code, Ledger, LedgerCode, Transfer, TransferId};
@@ -31,12 +31,14 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! Lending is in [`lending`]; deposits, spending rules, holds, receivables and customers in [`agreements`]. An async program has the same
-//! commands to be awaited, on any runtime, in an [`AsyncLedger`]. `examples/wallet.rs` and `examples/lender.rs` are there to be copied.
+//! See [`lending`] for loans, and [`agreements`] for deposits, spending rules, holds, receivables and
+//! customers. [`AsyncLedger`] offers the same commands as futures, on any runtime. `examples/wallet.rs` and
+//! `examples/lender.rs` are meant as starting points.
 //!
-//! **Promises.** A call returns outcomes when they are durable and applied, never before. A command is done as a
-//! whole or, after a [`Fault`], may be sent again under the same ids: what was done answers `exists`. [`Fault::remedy`] says whether that
-//! helps. Calls come from any number of threads; those that wait together share one sync of the disk.
+//! **Guarantees.** A call returns outcomes only once they are durable and applied. A command is applied in
+//! full or, after a [`LedgerError`], can be retried with the same ids: events that were already applied
+//! return `exists`. [`LedgerError::remedy`] indicates whether a retry can help. Any number of threads may
+//! call concurrently, and concurrent calls share one disk sync.
 
 pub mod actor;
 pub mod agreements;
@@ -126,16 +128,16 @@ enum Backend {
     Durable(Box<Durable>),
 }
 
-/// A ledger: in a directory, or in memory.
+/// A ledger, stored in a directory or in memory.
 pub struct Ledger {
     backend: Backend,
     query_threads: QueryPool,
 }
 
-/// Where the secondary indexes are.
+/// The subdirectory for secondary indexes.
 const LOOKUP_DIR: &str = "lookup";
 
-/// Who gave no name is the program in whose process the ledger is.
+/// Replaces empty caller names with the name for the process that embeds the ledger.
 fn default_to_local(names: Vec<Option<String>>) -> Vec<Option<String>> {
     let local = |name: String| if name.is_empty() { LOCAL.to_owned() } else { name };
     names.into_iter().map(|name| name.map(local)).collect()
@@ -145,7 +147,7 @@ fn lock(memory: &Mutex<Memory>) -> MutexGuard<'_, Memory> {
     memory.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The in-memory ledger, its lapsed reservations released.
+/// Locks the in-memory ledger and releases its expired pending transfers.
 fn lock_and_expire(memory: &Mutex<Memory>) -> LedgerResult<MutexGuard<'_, Memory>> {
     let mut memory = lock(memory);
     if memory.book.next_expiry().is_some_and(|next| next <= memory.clock()) {
@@ -169,19 +171,19 @@ impl Ledger {
         Self { backend, query_threads: QueryPool::default() }
     }
 
-    /// Opens the ledger in a directory, and makes one where there is none. After a crash it recovers by itself.
+    /// Opens the ledger in a directory, creating it if necessary. Recovers automatically after a crash.
     ///
     /// # Errors
-    /// [`Fault::Open`] where the directory is held by another process, cannot be written, was written by a newer
-    /// release, or is damaged; the words name the place and say what to do.
+    /// Returns [`LedgerError::Open`] if the directory is locked by another process, is not writable, was
+    /// written by a newer release, or is corrupt. The message names the location and the remedy.
     pub fn open(directory: impl AsRef<Path>) -> LedgerResult<Self> {
         Self::open_with(directory, &Options::default())
     }
 
-    /// As [`Ledger::open`], with options.
+    /// Like [`Ledger::open`], with options.
     ///
     /// # Errors
-    /// As [`Ledger::open`].
+    /// Same as [`Ledger::open`].
     pub fn open_with(directory: impl AsRef<Path>, options: &Options) -> LedgerResult<Self> {
         let disk = RealDisk::open(directory.as_ref()).map_err(|error| LedgerError::Open(error::error_message(&error)))?;
         let disk: Arc<dyn Disk> = Arc::new(disk);
@@ -190,30 +192,32 @@ impl Ledger {
         Ok(Self::with_backend(Backend::Durable(Box::new(durable))))
     }
 
-    /// As [`Ledger::open`], on any disk and clock; without secondary indexes, which need a directory of the system's.
+    /// Like [`Ledger::open`], with a custom disk and clock. Secondary indexes are disabled because they need
+    /// a real directory.
     ///
     /// # Errors
-    /// As [`Ledger::open`].
+    /// Same as [`Ledger::open`].
     pub fn open_on(disk: &Arc<dyn Disk>, clock: Arc<dyn Clock>, options: &Options) -> LedgerResult<Self> {
         Ok(Self::with_backend(Backend::Durable(Box::new(Durable::open(disk, clock, options, None)?))))
     }
 
-    /// A ledger in memory, gone with the process. Its clock starts at `start`, moves by one with every event, and
-    /// otherwise only by [`Ledger::tick`].
+    /// Creates an in-memory ledger that is lost when the process exits. Its clock starts at `start`, advances
+    /// by one with each event, and otherwise only through [`Ledger::tick`].
     pub fn in_memory(start: Timestamp) -> Self {
         Self::with_backend(Backend::Memory(Box::new(Mutex::new(Memory::new(start)))))
     }
 
-    /// Hands over a command without waiting: keep several under way to keep the disk and the book busy at once.
+    /// Submits a command without waiting for its result. Keep several in flight so that the disk and the book
+    /// work in parallel.
     ///
     /// # Errors
-    /// [`Fault::TooManyEvents`], [`Fault::TooLarge`], [`Fault::Unreadable`]: nothing of it was done, and the ledger goes on.
-    /// [`Fault::Stopped`].
+    /// [`LedgerError::TooManyEvents`], [`LedgerError::TooLarge`], [`LedgerError::Unreadable`]: nothing of it was done, and the ledger goes on.
+    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn submit(&self, body: Body) -> LedgerResult<Ticket> {
         self.submit_for(None, body)
     }
 
-    /// As [`Ledger::submit`], in this name.
+    /// Like [`Ledger::submit`], on behalf of `actor`.
     fn submit_for(&self, actor: Option<&Arc<str>>, body: Body) -> LedgerResult<Ticket> {
         body.check()?;
         match &self.backend {
@@ -231,11 +235,11 @@ impl Ledger {
         }
     }
 
-    /// As [`Ledger::submit`], but never waits for room in the queue of commands: where it is full, the command comes back.
-    /// For callers that must not block, as tasks of an async runtime.
+    /// Like [`Ledger::submit`], but returns the command instead of blocking if the queue is full. Intended
+    /// for callers that must not block, such as async tasks.
     ///
     /// # Errors
-    /// As [`Ledger::submit`].
+    /// Same as [`Ledger::submit`].
     pub fn try_submit(&self, body: Body) -> LedgerResult<Result<Ticket, Body>> {
         self.try_submit_for(None, body)
     }
@@ -247,8 +251,8 @@ impl Ledger {
         Ok(submitted.map(|receiver| Ticket { receiver, stop: durable.stop().clone() }))
     }
 
-    /// How many commands were handed over since it was opened, by anybody: who brings much work can step back while others
-    /// come. Always zero for an in-memory ledger, which has no queue.
+    /// Returns the number of commands that all clients have submitted since the ledger was opened. Bulk jobs
+    /// can use it to back off under other traffic. Always zero for an in-memory ledger, which has no queue.
     pub fn commands(&self) -> u64 {
         match &self.backend {
             Backend::Memory(_) => 0,
@@ -256,61 +260,62 @@ impl Ledger {
         }
     }
 
-    /// Accounts by id, `None` for an unknown one.
+    /// Looks up accounts by id. Unknown ids give `None`.
     ///
     /// # Errors
-    /// [`Fault::Stopped`].
+    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn lookup_accounts(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<Account>>> {
         let ids = ids.to_vec();
         self.look(move |book| ids.iter().map(|id| book.account(*id)).collect())
     }
 
-    /// All payment files, by key.
+    /// Returns all payment files in key order.
     ///
     /// # Errors
-    /// [`Fault::Stopped`].
+    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn batches(&self) -> LedgerResult<Vec<BatchEntry>> {
         self.look(|book| book.batches().iter().cloned().collect())
     }
 
-    /// Standing instructions.
+    /// Returns the selected standing instructions.
     ///
     /// # Errors
-    /// [`Fault::Stopped`].
+    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn standing(&self, which: Which) -> LedgerResult<Instructions> {
         self.look(move |book| book.batches().standing().find(which))
     }
 
-    /// The bank's day; none before the first loan or day-end.
+    /// Returns the business date, or `None` before the first loan or day-end.
     ///
     /// # Errors
-    /// [`Fault::Stopped`].
+    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn business_date(&self) -> LedgerResult<Option<BusinessDate>> {
         self.look(|book| book.loans().business_date())
     }
 
-    /// Loans as of the business date, with their instalments; `None` for an unknown one.
+    /// Looks up loans with their instalments as of the business date. Unknown ids give `None`.
     ///
     /// # Errors
-    /// [`Fault::Stopped`].
+    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn lookup_loans(&self, ids: &[LoanId]) -> LedgerResult<Vec<Option<LoanView>>> {
         let ids = ids.to_vec();
         self.look(move |book| ids.iter().map(|id| book.loans().view(*id, book.accounts())).collect())
     }
 
-    /// Accounts with all that is reserved on them, each read at one moment; `None` for an unknown one.
+    /// Looks up accounts with all their reservations, each at a single point in time. Unknown ids give
+    /// `None`.
     ///
     /// # Errors
-    /// [`Fault::Stopped`].
+    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn lookup_positions(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<Position>>> {
         let ids = ids.to_vec();
         self.look(move |book| ids.iter().map(|id| book.position(*id)).collect())
     }
 
-    /// Transfers by id, `None` for an unknown one.
+    /// Looks up transfers by id. Unknown ids give `None`.
     ///
     /// # Errors
-    /// [`Fault::Stopped`], [`Fault::Damaged`].
+    /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
     pub fn lookup_transfers(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<Transfer>>> {
         let owned_ids = ids.to_vec();
         let tail = self.look(move |book| history::tail_lookup(book, &owned_ids))?;
@@ -320,10 +325,10 @@ impl Ledger {
         }
     }
 
-    /// One account's transfers.
+    /// Returns one account's transfers.
     ///
     /// # Errors
-    /// [`Fault::Stopped`], [`Fault::Damaged`].
+    /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
     pub fn account_transfers(&self, filter: &AccountFilter) -> LedgerResult<Vec<Transfer>> {
         let filter = *filter;
         match &self.backend {
@@ -337,10 +342,10 @@ impl Ledger {
         }
     }
 
-    /// One account's balances after each of its transfers; the account must have the history flag.
+    /// Returns one account's balances after each of its transfers. The account must have the history flag.
     ///
     /// # Errors
-    /// [`Fault::Stopped`], [`Fault::Damaged`].
+    /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
     pub fn account_balances(&self, filter: &AccountFilter) -> LedgerResult<Vec<BalanceLine>> {
         let filter = *filter;
         match &self.backend {
@@ -358,89 +363,91 @@ impl Ledger {
         }
     }
 
-    /// A page of an account's statement; see [`statement::statement`].
+    /// Returns a page of an account's statement. See [`statement::statement`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the linked function.
     pub fn statement(&self, request: &StatementQuery) -> LedgerResult<Option<Statement>> {
         statement::statement(self, request)
     }
 
-    /// What one loan's events posted; see [`loan_postings::loan_postings`].
+    /// Returns the transfers that one loan's events posted. See [`loan_postings::loan_postings`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the linked function.
     pub fn loan_postings(&self, loan: LoanId, direction: Direction, limit: u32) -> LedgerResult<Vec<Transfer>> {
         loan_postings::loan_postings(self, loan, direction, limit)
     }
 
-    /// How much was booked and reserved; see [`turnover::turnover`].
+    /// Returns posted and reserved turnover. See [`turnover::turnover`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the linked function.
     pub fn turnover(&self, request: &TurnoverQuery) -> LedgerResult<Turnovers> {
         turnover::turnover(self, request)
     }
 
-    /// The accounts that a search finds; see [`search::accounts`].
+    /// Searches for accounts. See [`search::accounts`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the linked function.
     pub fn search_accounts(&self, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
         search::accounts(self, search)
     }
 
-    /// How many of the sealed records and of the accounts the secondary indexes cover; none without them.
+    /// Returns the numbers of sealed records and of accounts that the secondary indexes cover, or `None` if
+    /// they are disabled.
     pub fn indexed(&self) -> Option<[u64; 2]> {
         self.lookup()
             .map(|lookup| [IndexKind::Reference, IndexKind::Customer].map(|kind| lookup.covered(kind)))
     }
 
-    /// The transfers that a search finds; see [`search::transfers`].
+    /// Searches for transfers. See [`search::transfers`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the linked function.
     pub fn search_transfers(&self, search: &TransferSearch) -> LedgerResult<FoundTransfers> {
         search::transfers(self, search)
     }
 
-    /// What happened from a position on; see [`feed::page`].
+    /// Returns a page of the change feed. See [`feed::page`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the linked function.
     pub fn feed(&self, request: &FeedRequest) -> LedgerResult<FeedPage> {
         feed::page(self, request)
     }
 
-    /// Every account as it stood at the end of a business date; see [`as_of::accounts_as_of`].
+    /// Returns every account as of the end of a business date. See [`as_of::accounts_as_of`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the linked function.
     pub fn accounts_as_of(&self, date: BusinessDate) -> LedgerResult<Vec<Account>> {
         as_of::accounts_as_of(self, date)
     }
 
-    /// Accounts that pass a filter.
+    /// Returns the accounts that match a filter.
     ///
     /// # Errors
-    /// [`Fault::Stopped`].
+    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn query_accounts(&self, filter: &QueryFilter) -> LedgerResult<Vec<Account>> {
         let filter = *filter;
         self.look(move |book| book.query_accounts(&filter))
     }
 
-    /// Transfers that pass a filter.
+    /// Returns the transfers that match a filter.
     ///
     /// # Errors
-    /// [`Fault::Stopped`], [`Fault::Damaged`].
+    /// Returns [`LedgerError::Stopped`] or [`LedgerError::Damaged`].
     pub fn query_transfers(&self, filter: &QueryFilter) -> LedgerResult<Vec<Transfer>> {
         history::query(self, filter)
     }
 
-    /// Moves an in-memory ledger's clock on, and answers it.
+    /// Advances an in-memory ledger's clock and returns the new time.
     ///
     /// # Errors
-    /// [`Fault::ClockIsNotOurs`] for a durable ledger, [`Fault::ClockAtItsEnd`].
+    /// Returns [`LedgerError::ClockIsNotOurs`] for a durable ledger, or [`LedgerError::ClockAtItsEnd`] if the
+    /// clock would overflow.
     pub fn tick(&self, nanoseconds: u64) -> LedgerResult<Timestamp> {
         match &self.backend {
             Backend::Memory(memory) => lock(memory).tick(nanoseconds),
@@ -448,7 +455,7 @@ impl Ledger {
         }
     }
 
-    /// What the next event's stamp will be above.
+    /// Returns the current clock. The next event's timestamp will be greater.
     pub fn clock(&self) -> Timestamp {
         match &self.backend {
             Backend::Memory(memory) => lock(memory).clock(),
@@ -456,7 +463,7 @@ impl Ledger {
         }
     }
 
-    /// What opening the directory found; nothing for an in-memory ledger.
+    /// Returns the recovery report from opening the directory. Empty for an in-memory ledger.
     pub fn recovery(&self) -> Recovery {
         match &self.backend {
             Backend::Memory(_) => Recovery::default(),
@@ -464,8 +471,8 @@ impl Ledger {
         }
     }
 
-    /// Entries of the log that were no commands, as release 0.1.0 took some in: nothing of them was done. Told as long as the log
-    /// still has them.
+    /// Returns the log entries that were not valid commands, which release 0.1.0 sometimes accepted. They had
+    /// no effect, and are reported for as long as the log contains them.
     pub fn unreadable_entries(&self) -> &[MalformedEntry] {
         match &self.backend {
             Backend::Memory(_) => &[],
@@ -473,8 +480,8 @@ impl Ledger {
         }
     }
 
-    /// Commands that failed an assertion of a release, and were passed over: nothing of them was done. Of a day-end, one loan or deposit was
-    /// set aside. There should be none; see [`passed_over`].
+    /// Returns the commands that failed an assertion in some release and were skipped without effect. For a
+    /// day-end, only one loan or deposit was quarantined. The list should be empty. See [`passed_over`].
     pub fn passed_over(&self) -> Vec<SkippedCommand> {
         match &self.backend {
             Backend::Memory(_) => Vec::new(),
@@ -482,11 +489,13 @@ impl Ledger {
         }
     }
 
-    /// Adds the whole journal up again and looks at every invariant. Commands go on meanwhile; they wait while the book is compared with
-    /// the sums, some hundred nanoseconds an account, and then between pieces of the loans.
+    /// Recomputes all totals from the journal and checks every invariant. Commands continue concurrently.
+    /// They are blocked while the book is compared with the totals, a few hundred nanoseconds per account,
+    /// and then during each batch of loans.
     ///
     /// # Errors
-    /// [`Fault::Stopped`]. What is wrong with the books is in [`Audit::faults`].
+    /// Returns [`LedgerError::Stopped`] if the ledger has stopped. Inconsistencies are reported in
+    /// [`Audit::faults`].
     pub fn audit(&self) -> LedgerResult<Audit> {
         match &self.backend {
             Backend::Memory(memory) => {
@@ -508,10 +517,11 @@ impl Ledger {
         }
     }
 
-    /// One number for all the books: the SHA-256 of every balance, loan and agreement. Two ledgers that hold the same have the same.
+    /// Returns a SHA-256 digest of every balance, loan and agreement. Two ledgers with the same content have
+    /// the same digest.
     ///
     /// # Errors
-    /// [`Fault::Stopped`].
+    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn digest(&self) -> LedgerResult<[u8; 32]> {
         match &self.backend {
             Backend::Memory(memory) => Ok(digest::digest(&lock_and_expire(memory)?.book, &[])),
@@ -519,19 +529,21 @@ impl Ledger {
         }
     }
 
-    /// All records of a range as of now; see [`export::export`].
+    /// Exports all records in a range as of now. See [`export::export`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the linked function.
     pub fn export(&self, request: export::ExportRequest) -> LedgerResult<export::Export<'_>> {
         export::export(self, request)
     }
 
-    /// Moves sealed segments whose records are all older than `before` into the journal's archive, oldest first. It
-    /// may run beside everything else, and be interrupted at any moment. Answers how many were moved.
+    /// Moves sealed segments whose records are all older than `before` to the journal's archive, oldest
+    /// first. Safe to run concurrently with other operations and to interrupt at any time. Returns the number
+    /// of segments moved.
     ///
     /// # Errors
-    /// [`Fault::Damaged`], where one is damaged or missing: it is left where it is, and those behind it too.
+    /// Returns [`LedgerError::Damaged`] if a segment is corrupt or missing. That segment and all later ones
+    /// stay in place.
     pub fn archive_before(&self, before: Timestamp, mut on_archived: impl FnMut(u32)) -> LedgerResult<u32> {
         let Backend::Durable(durable) = &self.backend else { return Ok(0) };
         let mut count = 0;
@@ -549,43 +561,43 @@ impl Ledger {
         Ok(count)
     }
 
-    /// The first stamp of a business date, where it has begun.
+    /// Returns the first timestamp of a business date that has started.
     ///
     /// # Errors
-    /// [`Fault::Stopped`].
+    /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn begin_of(&self, date: BusinessDate) -> LedgerResult<Timestamp> {
         let period = Period::Booked { first: date, last: date };
         self.look(move |book| statement::timestamps(&period, book).0)
     }
 
-    /// Who asked for transfers; see [`actor::asked_by`].
+    /// Returns the callers that requested the given transfers. See [`actor::asked_by`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the linked function.
     pub fn asked_by(&self, ids: &[TransferId]) -> LedgerResult<Vec<Option<String>>> {
         Ok(default_to_local(actor::requested_by(self, ids)?))
     }
 
-    /// Who opened accounts; see [`actor::opened_by`].
+    /// Returns the callers that opened the given accounts. See [`actor::opened_by`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the linked function.
     pub fn opened_by(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<String>>> {
         Ok(default_to_local(actor::opened_by(self, ids)?))
     }
 
-    /// The tree over all records as of now; see [`proof::record_tree`].
+    /// Returns the hash tree over all records as of now. See [`proof::record_tree`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the linked function.
     pub fn record_tree(&self) -> LedgerResult<proof::RecordTree<'_>> {
         proof::record_tree(self)
     }
 
-    /// What a digest says of this moment; see [`proof::history_head`].
+    /// Returns the head of the history as of now, as stated in a digest. See [`proof::history_head`].
     ///
     /// # Errors
-    /// As there.
+    /// Same as the linked function.
     pub fn history_head(&self, content: proof::Content) -> LedgerResult<proof::HistoryHead> {
         let identity = match &self.backend {
             Backend::Memory(_) => 0,

@@ -1,5 +1,4 @@
-//! What the events of loans posted, and what these postings are called: by the code of a transfer, and the id of a
-//! control account.
+//! Finds the postings of loan events, and names them by transfer code and control account id.
 
 use crate::cursor::Direction;
 use crate::error::LedgerResult;
@@ -11,7 +10,7 @@ use fen_book::loan::control::Role;
 use fen_book::loan::order::LoanId;
 use fen_book::{AccountId, QueryFilter, Timestamp, Transfer};
 
-/// What the events are called, by the number of their act.
+/// Event names, indexed by operation number.
 const EVENT_NAMES: [&str; 14] = [
     "line opened",
     "disbursed",
@@ -29,7 +28,8 @@ const EVENT_NAMES: [&str; 14] = [
     "sold",
 ];
 
-/// The loan event that posted a transfer, or the day-end; `None` for a transfer of no loan's.
+/// Returns the name of the loan event or day-end that posted a transfer, or `None` if the transfer is
+/// unrelated to loans.
 pub fn loan_posting(transfer: &Transfer) -> Option<&'static str> {
     let code = transfer.code.get();
     if code == DAY_END_CODE {
@@ -39,9 +39,11 @@ pub fn loan_posting(transfer: &Transfer) -> Option<&'static str> {
     Some(EVENT_NAMES.get(usize::from(operation) - 1).copied().unwrap_or("loan event"))
 }
 
-/// The number of an account of the bank's own that an import opened by its mapping; `None` for another account.
+/// Returns the number of a bank account that an import opened through its mapping, or `None` for any other
+/// account.
 ///
-/// Its id has the ledger's number and this one, where a control account's has its product's and a role.
+/// Such an id contains the ledger number and this number, where a control account's id contains its product
+/// and role.
 pub fn bank_account(id: AccountId) -> Option<u32> {
     let lower = u64::try_from(id.get() & u128::from(u64::MAX)).ok()?;
     let (ledger, number) = (lower >> 32, u32::try_from(lower & u64::from(u32::MAX)).ok()?);
@@ -49,23 +51,24 @@ pub fn bank_account(id: AccountId) -> Option<u32> {
     (is_bank_account && u16::try_from(number).is_ok()).then_some(number)
 }
 
-/// What a product's control account is for; `None` for another account.
+/// Returns the role of a product's control account, or `None` for any other account.
 pub fn control_role(id: AccountId) -> Option<&'static str> {
     if id.get() >> 64 != u128::from(u64::MAX) || bank_account(id).is_some() {
         return None;
     }
     let [number, product @ ..] = id.get().to_le_bytes();
-    // No product is 0: the bank's first accounts often have these ids.
+    // No product has id 0, and the bank's first accounts often use these ids.
     if product[..7] == [0; 7] {
         return None;
     }
     Role::ALL.iter().find(|role| role.number() == number).map(|role| role.name())
 }
 
-/// What one loan's events posted, in order; at most `limit`. What day-end posts for a whole product is no loan's own.
+/// Returns up to `limit` postings of one loan's events, in order. Day-end postings for a whole product do not
+/// belong to any single loan.
 ///
 /// # Errors
-/// [`Fault::Stopped`](crate::Fault::Stopped), [`Fault::Damaged`](crate::Fault::Damaged).
+/// Returns [`Fault::Stopped`](crate::Fault::Stopped) or [`Fault::Damaged`](crate::Fault::Damaged).
 pub fn loan_postings(
     past: &impl Past,
     loan: LoanId,
@@ -79,7 +82,7 @@ pub fn loan_postings(
         ..QueryFilter::default()
     };
     let mut postings = Vec::new();
-    // What clients marked with the same number is passed by.
+    // Skip client transfers that happen to use the same reference.
     loop {
         let found = history::query(past, &filter)?;
         let last = found.last().map(|transfer| transfer.timestamp);

@@ -1,4 +1,5 @@
-//! The log thread: gives commands their stamps and makes them durable, as many with one sync as are waiting.
+//! The log thread: timestamps commands and makes them durable, with one sync for all waiting commands (group
+//! commit).
 
 use crate::body::Body;
 use crate::clock::Clock;
@@ -12,20 +13,20 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-/// The group of a ledger that is alone on its node.
+/// The group id of a standalone ledger.
 pub(crate) const GROUP: GroupId = GroupId::new(1);
 
-/// Bytes that one sync carries at most: past this, commands wait for the next one.
+/// Maximum bytes per sync. Further commands wait for the next one.
 const COMMIT_BYTES_MAX: usize = 6 << 20;
 
-/// How long it must be quiet before the last write is proven complete by one behind it: not between the commands
-/// of a busy client, whom that would keep waiting.
+/// The idle time after which a trailing write marks the last write as complete. The delay keeps this from
+/// happening between a busy client's commands, where it would add latency.
 const IDLE_DELAY: Duration = Duration::from_millis(20);
 
-/// A command on its way to the log.
+/// A command submitted to the log.
 pub(crate) struct Submission {
     pub(crate) body: Body,
-    /// Who asks; nobody is the one in whose process the ledger is.
+    /// The caller. `None` is the process that embeds the ledger.
     pub(crate) actor: Option<Arc<str>>,
     pub(crate) reply: oneshot::Sender<LedgerResult<Reply>>,
 }
@@ -38,27 +39,27 @@ pub(crate) struct Logged {
     pub(crate) segment: SegmentNumber,
 }
 
-/// Everything that the log thread owns.
+/// The state owned by the log thread.
 pub(crate) struct Log {
     pub(crate) wal: Wal,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) last_index: LogIndex,
     pub(crate) last_timestamp: Timestamp,
-    /// The rules in force at the end of the log.
+    /// The behaviour version in force at the end of the log.
     pub(crate) behaviour: Behaviour,
-    /// Who asks, as the end of the log has it.
+    /// The caller in force at the end of the log.
     pub(crate) current_caller: Option<Arc<str>>,
-    /// Short while history cannot be written: then nothing more is taken in.
+    /// Reports low disk space while history cannot be written. No commands are accepted in that state.
     pub(crate) disk_space: DiskSpace,
-    /// Segments below this number are no longer needed; set by the checkpoint thread.
+    /// Segments below this number are no longer needed. Set by the checkpoint thread.
     pub(crate) release: Arc<AtomicU64>,
     pub(crate) durable: Sender<Vec<Logged>>,
-    /// Commands that are known to fail are not logged again.
+    /// Commands that are known to fail, which are not logged again.
     pub(crate) skipped: SkippedList,
 }
 
 impl Log {
-    /// Runs until every sender of `submissions` is gone or the disk breaks.
+    /// Runs until all senders of `submissions` are dropped or the disk fails.
     pub(crate) fn run(mut self, submissions: &Receiver<Submission>) {
         let mut released = 0;
         while let Some(first) = self.next(submissions) {
@@ -81,8 +82,8 @@ impl Log {
         }
     }
 
-    /// The next command; `None` when there will be none. When it has become quiet the log is settled. A fault of that
-    /// is the next commit's too, so it is told there.
+    /// Returns the next command, or `None` when the channel closes. Settles the log once it is idle. An error
+    /// from settling also fails the next commit, so it is reported there.
     fn next(&mut self, submissions: &Receiver<Submission>) -> Option<Submission> {
         match submissions.recv_timeout(IDLE_DELAY) {
             Ok(submission) => Some(submission),
@@ -97,7 +98,7 @@ impl Log {
         }
     }
 
-    /// Stages the first command and all that are waiting behind it, up to one commit's worth.
+    /// Stages the first command and all queued commands, up to the size of one commit.
     fn stage_all(
         &mut self,
         first: Submission,
@@ -113,9 +114,9 @@ impl Log {
         Ok(())
     }
 
-    /// Stages a command; before the first that a newer release writes, the version of its rules; and before one that somebody else
-    /// asks for than the one before, who that is. Questions alone, which may
-    /// send a [`Body::Pulse`], leave the log as an older release can read it.
+    /// Stages a command. Precedes it with the behaviour version if it is the first that a newer release
+    /// writes, and with the caller's name if the caller has changed. Queries alone, which may send a
+    /// [`Body::Pulse`], keep the log readable by an older release.
     fn stage(&mut self, submission: Submission, staged: &mut Vec<Logged>) -> LedgerResult<()> {
         if self.disk_space.has_waiters() {
             send_reply(submission.reply, Err(LedgerError::DiskFull(Arc::from("history cannot be written"))));
@@ -142,7 +143,7 @@ impl Log {
         self.append(submission, staged)
     }
 
-    /// Stages what stands before a command; whether there was room for it.
+    /// Stages an entry that must precede a command. Returns whether there was disk space for it.
     fn stage_prefix(&mut self, body: Body, staged: &mut Vec<Logged>) -> LedgerResult<bool> {
         let (reply, _unused_receiver) = oneshot::channel();
         let before = staged.len();
@@ -155,7 +156,7 @@ impl Log {
         let (kind, body) = command.encode();
         let timestamps = command.stamp_count() as u64;
         let timestamp = match submission.body {
-            // No time passes in the books with it: the command that it stands before keeps its stamp.
+            // These entries do not advance the ledger's clock, so the following command keeps its timestamp.
             Body::Behave(_) | Body::Caller(_) => self.last_timestamp,
             Body::Accounts(_)
             | Body::Transfers(_)
@@ -194,12 +195,12 @@ impl Log {
     }
 }
 
-/// Gives an answer; a caller that no longer waits is no fault.
+/// Sends a reply. It is not an error if the caller has stopped waiting.
 pub(crate) fn send_reply(reply: oneshot::Sender<LedgerResult<Reply>>, result: LedgerResult<Reply>) {
     let _ignored = reply.send(result);
 }
 
-/// The disk failed: all callers that wait or come later get the fault, until the ledger is dropped.
+/// After a disk failure, returns the error to all waiting and future callers until the ledger is dropped.
 fn reject_all(staged: Vec<Logged>, submissions: &Receiver<Submission>, error: &LedgerError) {
     for logged in staged {
         send_reply(logged.submission.reply, Err(error.clone()));

@@ -1,14 +1,16 @@
-//! The secondary indexes of a ledger: external reference to transfers, customer to accounts.
+//! A ledger's secondary indexes: external reference to transfers, and customer to accounts.
 //!
-//! A thread of its own feeds them from what is sealed, and from the list of accounts; nobody on a transfer's way waits
-//! for it. The reference of a transfer is its `user_data_128`; a loan's events post under the loan's id, so a loan's
-//! transfers are found by it too. A customer is the upper half of an account's id, or all of it where that is zero.
+//! A background thread builds them from sealed segments and the account table, so transfers never wait for
+//! it. A transfer's reference is its `user_data_128`. Loan events post with the loan's id as their reference,
+//! so the index also finds a loan's transfers. A customer is the upper half of an account id, or the whole id
+//! if that half is zero.
 //!
-//! **Invariants.** An answer is what a look at everything would tell: what the index does not cover is looked at, what
-//! it points to is held against the question, and where it breaks the rest is looked at, too. So a broken, missing or
-//! index that lags behind costs time and changes no answer.
+//! **Invariants.** A query returns the same result as a full scan. Ranges that the index does not cover are
+//! scanned, every index hit is checked against the query, and if the index fails, the rest is scanned too. A
+//! corrupt, missing or lagging index therefore costs time but never changes a result.
 //!
-//! Only a ledger in a directory has them, in its folder `lookup`. Tested in `ledger/tests/history/lookup.rs`.
+//! Only on-disk ledgers have these indexes, in the subdirectory `lookup`. Tested in
+//! `ledger/tests/history/lookup.rs`.
 
 use crate::apply::ReadRequest;
 use crate::error::{LedgerResult, LedgerError};
@@ -27,12 +29,12 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Accounts that are read between two commands.
+/// Number of accounts read between two commands.
 const ACCOUNTS_PER_READ: u32 = 4_096;
-/// How often it is asked whether there are new accounts, or an index to make again.
+/// How often to check for new accounts or an index that needs rebuilding.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The customer of an account; `None` for the bank's own control accounts.
+/// Returns an account's customer, or `None` for the bank's control accounts.
 pub fn customer_of(id: AccountId) -> Option<u64> {
     let upper = u64::try_from(id.get() >> 64).unwrap_or(u64::MAX);
     let lower = u64::try_from(id.get() & u128::from(u64::MAX)).unwrap_or(u64::MAX);
@@ -43,7 +45,7 @@ pub fn customer_of(id: AccountId) -> Option<u64> {
     }
 }
 
-/// Sealed records by reference.
+/// The index source for sealed records by reference.
 struct References<'a>(&'a Journal);
 
 impl IndexSource for References<'_> {
@@ -62,7 +64,7 @@ impl IndexSource for References<'_> {
     }
 }
 
-/// Accounts by customer.
+/// The index source for accounts by customer.
 struct Customers<'a, P>(&'a P);
 
 fn slots(book: &Book) -> u32 {
@@ -76,7 +78,8 @@ impl<P: Past> IndexSource for Customers<'_, P> {
         self.0.look(|book| slots(book) / UNIT_POSITIONS)
     }
 
-    /// Accounts are never removed, nor do they change places: the last one's id and stamp tell the books apart.
+    /// Accounts are never removed or reordered, so the last account's id and timestamp distinguish one ledger
+    /// from another.
     fn name(&self, unit: u32) -> LedgerResult<Option<UnitFingerprint>> {
         self.0.look(move |book| {
             let last = AccountSlot::new(unit * UNIT_POSITIONS + (UNIT_POSITIONS - 1));
@@ -104,10 +107,10 @@ impl<P: Past> IndexSource for Customers<'_, P> {
     }
 }
 
-/// Brings the indexes up to what there is. `is_wanted` is asked between two units whether to go on.
+/// Brings the indexes up to date. `should_continue` is called between units to decide whether to continue.
 ///
 /// # Errors
-/// [`FeedFault`]; it may be called again after any.
+/// Returns a [`FeedError`]. The call can be retried after any error.
 pub fn feed(past: &impl Past, lookup: &Lookup, should_continue: &dyn Fn() -> bool) -> Result<(), FeedError> {
     if let Some(journal) = past.journal() {
         lookup.feed(IndexKind::Reference, &References(journal), should_continue)?;
@@ -115,7 +118,7 @@ pub fn feed(past: &impl Past, lookup: &Lookup, should_continue: &dyn Fn() -> boo
     lookup.feed(IndexKind::Customer, &Customers(past), should_continue)
 }
 
-/// The thread that feeds.
+/// The indexing thread.
 pub(crate) struct Indexer {
     pub(crate) journal: Arc<Journal>,
     pub(crate) lookup: Arc<Lookup>,
@@ -140,11 +143,11 @@ impl Past for Indexer {
 }
 
 impl Indexer {
-    /// Runs until the ledger closes. `opened` hears when what was there before is ready to answer.
+    /// Runs until the ledger closes. Signals `opened` once the existing indexes are ready for queries.
     pub(crate) fn run(self, sealed: &Receiver<()>, opened: &Sender<()>) {
         let mut last_logged = None;
         self.update(&|| false, &mut last_logged);
-        // An index may be late: a search reads what it lacks from history.
+        // The index may lag, because searches read anything that it lacks from history.
         lower_priority();
         let _ignored = opened.send(());
         loop {
@@ -156,7 +159,7 @@ impl Indexer {
         }
     }
 
-    /// A fault that lasts is told once.
+    /// Updates the indexes. A persistent error is logged only once.
     fn update(&self, should_continue: &dyn Fn() -> bool, last_logged: &mut Option<BrokenIndex>) {
         match feed(self, &self.lookup, should_continue) {
             Err(FeedError::Broken(error)) => {
@@ -165,17 +168,17 @@ impl Indexer {
                 }
                 *last_logged = Some(error);
             }
-            // What cannot be read now is tried again; until then a search reads history itself.
+            // Unreadable data is retried later. Until then, searches scan history directly.
             Ok(()) | Err(FeedError::Source(_)) => {}
         }
     }
 }
 
-/// One after another, what answers a question for a reference.
+/// One of the sequential stages of a query by reference.
 enum Stage<'a> {
-    /// All records of a stretch are looked at.
+    /// Scans all records in a range.
     Scan(QueryTransfers<'a>),
-    /// The index points at them.
+    /// Reads the records that the index points to.
     Index(KeyPositions<'a>, VecDeque<u64>),
 }
 
@@ -188,8 +191,8 @@ pub(crate) struct SealedTransfers<'a> {
     remaining: u32,
 }
 
-/// The sealed transfers below a record number that pass a filter, in its order and up to its limit. Those of a
-/// reference are found by the index.
+/// Returns the sealed transfers below a record number that match a filter, in the filter's order and up to
+/// its limit. Queries by reference use the index.
 pub(crate) fn sealed_transfers<'a>(
     journal: &'a Journal,
     lookup: Option<&'a Lookup>,
@@ -233,12 +236,12 @@ impl<'a> SealedTransfers<'a> {
     }
 }
 
-/// A step along the stages.
+/// The result of one step through the stages.
 enum Step {
     Found(Result<FoundRecord, JournalError>),
-    /// Nothing here that is asked for; on to what follows.
+    /// No match in this step. Continue with the next.
     Continue,
-    /// The stage has told all.
+    /// The stage is exhausted.
     End,
 }
 
@@ -255,7 +258,7 @@ impl SealedTransfers<'_> {
         }
     }
 
-    /// Reads a record that the index points at.
+    /// Reads a record that the index points to.
     fn read(&self, number: RecordNumber) -> Step {
         match self.journal.records_at([number]).next() {
             Some(Ok(found)) if self.is_match(&found) => Step::Found(Ok(found)),
@@ -264,7 +267,7 @@ impl SealedTransfers<'_> {
         }
     }
 
-    /// Asks the index for more; where it breaks, everything that it has not told is looked at.
+    /// Fetches more positions from the index. If the index fails, falls back to scanning the remaining range.
     fn refill_from_index(&mut self) -> Step {
         let Some(Stage::Index(positions, buffered)) = self.stages.front_mut() else { return Step::Continue };
         let unread_range = positions.remaining();
@@ -299,10 +302,10 @@ impl Iterator for SealedTransfers<'_> {
     }
 }
 
-/// All accounts of a customer, in the order of their opening.
+/// Returns all accounts of a customer, in the order they were opened.
 ///
 /// # Errors
-/// [`Fault::Stopped`].
+/// Returns [`Fault::Stopped`] if the ledger has stopped.
 pub fn accounts_of(past: &impl Past, customer: u64) -> LedgerResult<Vec<Account>> {
     let mut positions: Vec<u64> = Vec::new();
     let mut covered = 0;

@@ -1,4 +1,4 @@
-//! The tidy thread: merges index runs and makes log files ahead of need, so that nobody on a transfer's way waits for
+//! The maintenance thread. It merges index runs and preallocates log files, so that no transfer waits for
 //! either. A large merge takes half a second.
 
 use crate::error::{LedgerError, error_message};
@@ -10,21 +10,21 @@ use fen_store::wal::Spares;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-/// Everything that the tidy thread owns.
+/// The state of the maintenance thread.
 pub(crate) struct MaintenanceWorker {
     pub(crate) journal: Arc<Journal>,
     pub(crate) spares: Arc<Spares>,
     pub(crate) notifications: Sender<Notification>,
-    /// The chunk at which the checkpoint in force begins: replay never asks for what is before it.
+    /// The first chunk of the current checkpoint. Replay never needs anything before it.
     pub(crate) checkpoint_chunk: Arc<AtomicU32>,
 }
 
 impl MaintenanceWorker {
-    /// Runs until the seal thread is gone, or a run cannot be written.
+    /// Runs until the seal thread exits or a run cannot be written.
     pub(crate) fn run(self, wakeups: &Receiver<()>) {
         lower_priority();
         while wakeups.recv().is_ok() {
-            // A file that could not be made ahead of need is made when it is needed; that path reports the fault.
+            // A file that could not be preallocated is created on demand, and that path reports the error.
             let _retried_on_demand = self.spares.fill();
             if let Err(error) = self.merge() {
                 let _disconnected = self.notifications.send(Notification::StorageFailed(LedgerError::Stopped(error_message(&error))));
@@ -33,7 +33,7 @@ impl MaintenanceWorker {
         }
     }
 
-    /// Merging can wait until there is room; it is tried again after the next chunk.
+    /// Merges index runs. If the disk is full, merging is deferred and retried after the next chunk.
     fn merge(&self) -> Result<(), JournalError> {
         loop {
             match self.journal.merge_once(self.checkpoint_chunk.load(Ordering::Acquire)) {

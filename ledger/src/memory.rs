@@ -1,10 +1,10 @@
-//! A ledger in memory: the same book, no disk, and a clock that only moves when it is told to.
+//! An in-memory ledger: the same book without a disk, and with a manually advanced clock.
 
 use crate::body::Body;
 use crate::error::{LedgerResult, LedgerError};
 use fen_book::{Behaviour, Book, Prefetch, Reply, TIMESTAMP_MAX, Timestamp};
 
-/// The book keeps all of its journal.
+/// The in-memory backend. The book retains its entire journal.
 pub(crate) struct Memory {
     pub(crate) book: Book,
     clock: Timestamp,
@@ -21,7 +21,7 @@ impl Memory {
         self.clock
     }
 
-    /// Each stamp that the command takes moves the clock by one.
+    /// Applies a command. Each timestamp that it uses advances the clock by one.
     pub(crate) fn apply(&mut self, body: &Body) -> LedgerResult<Reply> {
         let command = body.command();
         let timestamp = self.clock_after(u64::try_from(command.stamp_count()).unwrap_or(u64::MAX))?;

@@ -1,13 +1,13 @@
-//! What the threads behind the apply thread tell it.
+//! Messages from background threads to the apply thread.
 
 use crate::error::LedgerError;
 
-/// What may come back to the apply thread from the threads behind it.
+/// A notification to the apply thread from a downstream thread.
 pub(crate) enum Notification {
-    /// The journal has this chunk.
+    /// The journal has stored this chunk.
     ChunkSealed(u32),
-    /// The running checkpoint is in place.
+    /// The running checkpoint has completed.
     CheckpointDone,
-    /// Storage broke; the ledger stops.
+    /// Storage failed, so the ledger stops.
     StorageFailed(LedgerError),
 }

@@ -1,22 +1,23 @@
-//! Outcomes that a caller cannot overlook: a list of them becomes an error where something was refused.
+//! Converts a list of outcomes into an error if any event was rejected, so that callers cannot overlook
+//! rejections.
 
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{CreateAccountStatus, CreateTransferStatus, Outcome};
 
-/// What was refused of a command; the rest of it was done.
+/// The rejected events of a command. All other events were applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{} of {events} events refused, the first: event {}, {}", .refused.len(), .refused[0].0, .refused[0].1)]
 pub struct Rejected {
-    /// How many events the command had.
+    /// Number of events in the command.
     pub events: usize,
-    /// The place of each refused event, and its status by name; never empty.
+    /// The index and status name of each rejected event. Never empty.
     pub refused: Vec<(usize, &'static str)>,
 }
 
-/// Whether a status says that what was asked for is there.
+/// An event status, which indicates whether the requested object exists.
 pub trait Status: Copy {
-    /// Its name.
+    /// Returns the status name.
     fn told(self) -> &'static str;
 }
 
@@ -32,9 +33,9 @@ macro_rules! statuses {
 
 statuses!(CreateAccountStatus, CreateTransferStatus, LoanStatus, AgreementStatus);
 
-/// For lists of outcomes.
+/// An extension trait for lists of outcomes.
 pub trait AllCreated: Sized {
-    /// The same outcomes, where every event was done, now or when it was first sent.
+    /// Returns the outcomes unchanged if every event succeeded, now or on an earlier attempt.
     ///
     /// ```
     /// # use fen_ledger::{Account, AccountId, AllCreated, Code, Ledger, LedgerCode, Stamp};
@@ -46,7 +47,7 @@ pub trait AllCreated: Sized {
     /// ```
     ///
     /// # Errors
-    /// [`Refused`] names each event that was not.
+    /// Returns [`Rejected`] with each event that did not succeed.
     fn all_created(self) -> Result<Self, Rejected>;
 }
 

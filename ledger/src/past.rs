@@ -1,12 +1,12 @@
-//! Books with a past: the two things that every question about the past needs, of embedded books and of a shard's.
+//! The two capabilities that every history query needs, for both embedded ledgers and shards.
 //!
-//! A question is a look at the book between two commands, then a reading of the journal on the caller's own thread.
-//! [`Ledger`] answers so, and so does a shard of a cluster: it implements [`Past`], and the functions of
-//! [`statement`](crate::statement), [`turnover`](crate::turnover), [`search`](crate::search), [`feed`](crate::feed),
-//! [`as_of`](crate::as_of) and [`export`](crate::export) answer for it.
+//! A query reads the book between two commands, then reads the journal on the caller's thread. [`Ledger`]
+//! works this way, and so does a cluster shard: it implements [`Past`], and the functions in
+//! [`statement`](crate::statement), [`turnover`](crate::turnover), [`search`](crate::search),
+//! [`feed`](crate::feed), [`as_of`](crate::as_of) and [`export`](crate::export) run queries against it.
 //!
-//! **Invariants.** A look sees all that was answered before it was asked for. A ledger without a journal has all its
-//! records in the book.
+//! **Invariants.** A read sees every command that was acknowledged before the read was requested. A ledger
+//! without a journal has all its records in the book.
 
 use crate::error::LedgerResult;
 use crate::{Backend, Ledger, lock_and_expire};
@@ -14,18 +14,19 @@ use fen_book::Book;
 use fen_lookup::Lookup;
 use fen_store::journal::Journal;
 
-/// See the module's words.
+/// A source for history queries. See the module documentation.
 pub trait Past {
-    /// Looks at the book between two commands.
+    /// Runs a closure on the book between two commands.
     ///
     /// # Errors
-    /// [`Fault::Stopped`](crate::Fault::Stopped), and whatever hinders the keeper from asking its book.
+    /// Returns [`Fault::Stopped`](crate::Fault::Stopped), or any error that prevents the implementation from
+    /// reading its book.
     fn look<T: Send + 'static>(&self, reader: impl FnOnce(&Book) -> T + Send + 'static) -> LedgerResult<T>;
 
-    /// The sealed records; none where all are still in memory.
+    /// Returns the journal of sealed records, or `None` if all records are in memory.
     fn journal(&self) -> Option<&Journal>;
 
-    /// The secondary indexes; without them what they would point at is looked for.
+    /// Returns the secondary indexes. Without them, queries fall back to scanning.
     fn lookup(&self) -> Option<&Lookup> {
         None
     }

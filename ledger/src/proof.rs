@@ -1,15 +1,16 @@
-//! The tree over all records of a ledger, sealed ones and those in memory: what digests and proofs are made from.
+//! The Merkle tree over all records of a ledger, sealed and in memory. Digests and proofs are built from it.
 //!
-//! Record number n of the journal is leaf n. A segment is a whole subtree of 65,536 leaves, whose root the journal
-//! keeps; what is still in memory is copied between two commands (at most a few MiB) and hashed by the caller's thread. So a
-//! digest covers every record that was answered before it was asked for, sealed or not, and no transfer waits for a
-//! hash. The crate `fen-proof` has the tree, the texts and their checks.
+//! Journal record n is leaf n. A segment is a complete subtree of 65,536 leaves, whose root the journal
+//! stores. Records still in memory (at most a few MiB) are copied between two commands and hashed on the
+//! caller's thread. A digest therefore covers every record acknowledged before it was requested, sealed or
+//! not, and no transfer waits for hashing. The `fen-proof` crate implements the tree, the text formats and
+//! their verification.
 //!
-//! **Invariants.** Leaves are records as the journal holds them, 128 bytes each; none is ever changed or removed, so
-//! a tree begins with every earlier one. Tested in `ledger/tests/proof.rs`.
+//! **Invariants.** The leaves are the 128-byte records as stored in the journal. No record is ever changed or
+//! removed, so every earlier tree is a prefix of the current one. Tested in `ledger/tests/proof.rs`.
 //!
-//! Limits: [`Ledger::history_head`](crate::Ledger::history_head) adds up every account between two commands: about
-//! 30 ms a million.
+//! Limits: [`Ledger::history_head`](crate::Ledger::history_head) sums all accounts between two commands,
+//! which takes about 30 ms per million accounts.
 
 use crate::digest::digest;
 use crate::error::{LedgerResult, LedgerError, error_message};
@@ -28,49 +29,49 @@ use std::ops::Range;
 use std::sync::Arc;
 use zerocopy::IntoBytes as _;
 
-/// The level of the tree at which a segment is one hash.
+/// The tree level at which a segment is a single hash.
 const CHUNK_LEVEL: u32 = CHUNK_RECORDS.ilog2();
-/// Trees of segments kept while proofs are made; one is 4 MiB.
+/// The number of segment trees cached while proofs are built. Each takes 4 MiB.
 const TREES_MAX: usize = 2;
 
-/// What a head contains beside the tree.
+/// The data that a head includes in addition to the tree.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Content {
     /// Totals by ledger.
     Totals,
-    /// Totals, and the hash of all the books, which reads every account and loan.
+    /// Totals, and the hash of the entire ledger state, which requires reading every account and loan.
     TotalsAndBooks,
 }
 
-/// A ledger's history at one moment.
+/// A ledger's history at one point in time.
 #[derive(Clone, Debug)]
 pub struct HistoryHead {
-    /// Size and root of the tree over all records.
+    /// The size and root of the tree over all records.
     pub head: TreeHead,
-    /// Which directory it is; zero in memory.
+    /// The identity of the data directory; zero for an in-memory ledger.
     pub identity: u64,
-    /// The business date, where the books have one.
+    /// The business date, if the ledger has one.
     pub business_date: Option<BusinessDate>,
-    /// The stamp of the last command.
+    /// The timestamp of the last command.
     pub clock: Timestamp,
-    /// The digest of all the books, where it was asked for.
+    /// The digest of the entire ledger state, if requested.
     pub books: Option<[u8; 32]>,
     /// The trial balance, by ledger.
     pub ledgers: BTreeMap<u32, LedgerTotals>,
 }
 
-/// What a record was asked for by, and the proof of it: see `fen_proof::excerpt`.
+/// A run of records that identifies a record's caller, with its proof: see `fen_proof::excerpt`.
 #[derive(Clone, Debug)]
 pub struct Excerpt {
     /// The number of the first record, which names the caller.
     pub first: RecordNumber,
-    /// All records from there on.
+    /// The consecutive records, starting at the first.
     pub records: Vec<Transfer>,
-    /// What leads from them to the root.
+    /// The proof path from the records to the root.
     pub path: Vec<TreeHash>,
 }
 
-/// What the book says of the moment; the tree comes after it.
+/// The parts of a head that are read from the book. The tree root is calculated afterwards.
 struct BookSummary {
     business_date: Option<BusinessDate>,
     clock: Timestamp,
@@ -102,27 +103,27 @@ impl BookSummary {
     }
 }
 
-/// The tree over all records as of now, which digests and proofs are made from.
+/// Returns the tree over all current records, for building digests and proofs.
 ///
 /// # Errors
-/// [`Fault::Stopped`].
+/// Returns [`Fault::Stopped`] if the ledger has stopped.
 pub fn record_tree<P: Past>(past: &P) -> LedgerResult<RecordTree<'_>> {
     let tail = past.look(TailRecords::of)?;
     Ok(RecordTree::new(past.journal(), tail))
 }
 
-/// What a digest says of this moment; `identity` is the directory's. With [`Content::TotalsAndBooks`] the digest of
-/// all the books is part of it.
+/// Returns the current head for a digest. `identity` is that of the data directory. With
+/// [`Content::TotalsAndBooks`], the head includes the digest of the entire ledger state.
 ///
 /// # Errors
-/// [`Fault::Stopped`]; [`Fault::Damaged`], where a segment cannot be read.
+/// Returns [`Fault::Stopped`] if the ledger has stopped, or [`Fault::Damaged`] if a segment cannot be read.
 pub fn history_head(past: &impl Past, identity: u64, content: Content) -> LedgerResult<HistoryHead> {
     loop {
         let sealed_chunks = past.journal().map_or(0, Journal::chunks);
         let sealed = past.journal().map(Journal::segment_hashes).unwrap_or_default();
         let snapshot = past.look(move |book| {
             let tail_start = book.tail().chunks().next().map_or(0, |chunk| chunk.number);
-            // A chunk that was let go of since the hashes were read: they are read again.
+            // If a chunk was evicted after the hashes were read, read them again.
             (tail_start <= sealed_chunks).then(|| {
                 let below = sealed.iter().filter(|(number, _)| *number < tail_start);
                 let below: Vec<[u8; 32]> = below.map(|(_, hash)| *hash.bytes()).collect();
@@ -144,7 +145,7 @@ fn totals(book: &Book) -> BTreeMap<u32, LedgerTotals> {
     ledgers
 }
 
-/// The records that are not sealed, as of one moment.
+/// A snapshot of the unsealed records.
 pub(crate) struct TailRecords {
     full: Vec<Arc<Chunk>>,
     open_number: u32,
@@ -161,7 +162,7 @@ impl TailRecords {
         }
     }
 
-    /// A chunk's records; `None` where it is sealed and let go.
+    /// Returns a chunk's records, or `None` if it was sealed and evicted.
     fn chunk(&self, number: u32) -> Option<&[Transfer]> {
         if number == self.open_number {
             return Some(&self.open);
@@ -169,7 +170,7 @@ impl TailRecords {
         self.full.iter().find(|chunk| chunk.number == number).map(|chunk| &chunk.records[..])
     }
 
-    /// The number of the first one.
+    /// Returns the number of the first record.
     fn first(&self) -> u64 {
         first_record_of(self.full.iter().map(|chunk| chunk.number).min().unwrap_or(self.open_number))
     }
@@ -180,7 +181,7 @@ impl TailRecords {
         self.chunk(chunk)?.get(offset).copied()
     }
 
-    /// All, oldest first.
+    /// Returns all records, oldest first.
     pub(crate) fn into_records(self) -> impl Iterator<Item = (RecordNumber, Transfer)> {
         let numbered = |(chunk, records): (u32, Vec<Transfer>)| {
             let numbers = (first_record_of(chunk)..).map(RecordNumber::new);
@@ -207,7 +208,7 @@ fn first_record_of(chunk: u32) -> u64 {
     u64::from(chunk) << CHUNK_LEVEL
 }
 
-/// The id of the order that a non-money record holds.
+/// Returns the id of the command stored in a non-money record.
 fn command_id_in(records: &[Transfer]) -> Option<u128> {
     match last_in(records)?.applied() {
         Ok(Applied::Agreements(command)) => command.order_id(),
@@ -222,17 +223,17 @@ fn command_id_in(records: &[Transfer]) -> Option<u128> {
     }
 }
 
-/// The leaves of these records.
+/// Returns the leaf hashes of these records.
 fn leaves(records: &[Transfer]) -> Vec<TreeHash> {
     records.iter().map(|record| TreeHash::leaf(record.as_bytes())).collect()
 }
 
-/// The tree over all records as of one moment; see the module's words.
+/// A snapshot of the tree over all records. See the module documentation.
 pub struct RecordTree<'a> {
     journal: Option<&'a Journal>,
     tail: TailRecords,
     open_leaves: Vec<TreeHash>,
-    /// Of whole chunks that were looked into.
+    /// The cached trees of recently accessed full chunks.
     trees: BTreeMap<u32, PerfectTree>,
 }
 
@@ -242,15 +243,15 @@ impl<'a> RecordTree<'a> {
         Self { journal, tail, open_leaves, trees: BTreeMap::new() }
     }
 
-    /// How many records there are.
+    /// Returns the number of records.
     pub fn size(&self) -> u64 {
         first_record_of(self.tail.open_number) + wide(self.tail.open.len())
     }
 
-    /// The root of the first `size` records; `None` where there are fewer.
+    /// Returns the root of the first `size` records, or `None` if there are fewer.
     ///
     /// # Errors
-    /// [`Fault::Damaged`], where a segment cannot be read.
+    /// Returns [`Fault::Damaged`] if a segment cannot be read.
     pub fn root(&mut self, size: u64) -> LedgerResult<Option<TreeHash>> {
         if size > self.size() {
             return Ok(None);
@@ -260,10 +261,10 @@ impl<'a> RecordTree<'a> {
         Ok(Some(root))
     }
 
-    /// The record with that id, and its number. A burned id is no transfer.
+    /// Returns the transfer with this id and its record number. A burned id is not a transfer.
     ///
     /// # Errors
-    /// [`Fault::Damaged`], where a segment cannot be read.
+    /// Returns [`Fault::Damaged`] if a segment cannot be read.
     pub fn find(&self, id: TransferId) -> LedgerResult<Option<(RecordNumber, Transfer)>> {
         let found = match (self.tail.find(id), self.journal) {
             (Some(tail), _) => Some(tail),
@@ -275,13 +276,13 @@ impl<'a> RecordTree<'a> {
         Ok(found.filter(|(_, record)| record.is_transfer()))
     }
 
-    /// The records of an order that moved no money, by the [id](fen_book::agreement::command::AgreementCommand::order_id) that its client gave it. All of history is
-    /// looked through, from its end.
+    /// Finds the records of a non-money command by its client-assigned
+    /// [id](fen_book::agreement::command::AgreementCommand::order_id). Scans all of history, newest first.
     ///
     /// # Errors
-    /// [`Fault::Damaged`], where a segment cannot be read.
+    /// Returns [`Fault::Damaged`] if a segment cannot be read.
     pub fn find_order(&self, id: u128) -> LedgerResult<Option<Range<u64>>> {
-        // The parts of a record come before its head, on the way back.
+        // In a backward scan, a record's continuation parts come before its head.
         let mut parts: Vec<Transfer> = Vec::new();
         for (number, record) in (0..self.size()).rev().zip(self.records_before(self.size())) {
             let record = record?;
@@ -302,10 +303,11 @@ impl<'a> RecordTree<'a> {
         Ok(None)
     }
 
-    /// The path from a record to the root of the first `size` records; `None` where it is not one of them.
+    /// Returns the inclusion proof of a record in the tree of the first `size` records, or `None` if it is
+    /// not among them.
     ///
     /// # Errors
-    /// [`Fault::Damaged`], where a segment cannot be read.
+    /// Returns [`Fault::Damaged`] if a segment cannot be read.
     pub fn inclusion(&mut self, number: RecordNumber, size: u64) -> LedgerResult<Option<Vec<TreeHash>>> {
         if number.get() >= size || size > self.size() {
             return Ok(None);
@@ -315,11 +317,11 @@ impl<'a> RecordTree<'a> {
         Ok(Some(path))
     }
 
-    /// A record with all before it, back to the one that names who asked for it, proved against the first `size` records;
-    /// `None` where it is not one of them, or history names nobody for it.
+    /// Returns a record and its predecessors back to the one that names its caller, with a proof against the
+    /// first `size` records. Returns `None` if the record is not among them or has no recorded caller.
     ///
     /// # Errors
-    /// [`Fault::Damaged`], where a segment cannot be read.
+    /// Returns [`Fault::Damaged`] if a segment cannot be read.
     pub fn excerpt(&mut self, number: RecordNumber, size: u64) -> LedgerResult<Option<Excerpt>> {
         if number.get() >= size || size > self.size() {
             return Ok(None);
@@ -331,10 +333,11 @@ impl<'a> RecordTree<'a> {
         Ok(Some(Excerpt { first: RecordNumber::new(first), records, path }))
     }
 
-    /// Records that follow each other, proved against the first `size`; `None` where they are not all among them.
+    /// Returns consecutive records with a proof against the first `size` records, or `None` if they are not
+    /// all among them.
     ///
     /// # Errors
-    /// [`Fault::Damaged`], where a segment cannot be read.
+    /// Returns [`Fault::Damaged`] if a segment cannot be read.
     pub fn excerpt_of(&mut self, numbers: Range<u64>, size: u64) -> LedgerResult<Option<Excerpt>> {
         if numbers.is_empty() || numbers.end > size || size > self.size() {
             return Ok(None);
@@ -347,7 +350,7 @@ impl<'a> RecordTree<'a> {
         Ok(Some(Excerpt { first: RecordNumber::new(numbers.start), records, path }))
     }
 
-    /// The records before a number, from the last one back.
+    /// Iterates backwards over the records before `end`.
     fn records_before(&self, end: u64) -> impl Iterator<Item = LedgerResult<Transfer>> + '_ {
         let tail_start = self.tail.first().min(end);
         let in_tail = (tail_start..end).rev().filter_map(|number| self.tail.record(number)).map(Ok);
@@ -357,7 +360,7 @@ impl<'a> RecordTree<'a> {
         in_tail.chain(sealed.map(|found| found.map(|found| found.record).map_err(corruption_error)))
     }
 
-    /// The records from the nearest one that names a caller up to this one.
+    /// Returns the records from the nearest caller record up to `last`.
     fn records_since_caller(&self, last: RecordNumber) -> LedgerResult<Option<Vec<Transfer>>> {
         let mut records = Vec::new();
         for record in self.records_before(last.get() + 1).take(NEIGHBOURS_MAX) {
@@ -371,10 +374,11 @@ impl<'a> RecordTree<'a> {
         Ok(None)
     }
 
-    /// That the first `newer` records begin with the first `older`; `None` where there are fewer.
+    /// Returns the consistency proof that the first `older` records are a prefix of the first `newer`, or
+    /// `None` if there are too few records.
     ///
     /// # Errors
-    /// [`Fault::Damaged`], where a segment cannot be read.
+    /// Returns [`Fault::Damaged`] if a segment cannot be read.
     pub fn consistency(&mut self, older: u64, newer: u64) -> LedgerResult<Option<Vec<TreeHash>>> {
         if older > newer || newer > self.size() {
             return Ok(None);
@@ -386,7 +390,7 @@ impl<'a> RecordTree<'a> {
 
     fn persist_roots(&self) -> LedgerResult<()> {
         match self.journal.map(Journal::persist_record_roots) {
-            // They can be worked out again; an answer need not wait for room.
+            // The roots can be recalculated, so a full disk need not delay the result.
             Some(Err(error)) if !error.is_full() => Err(corruption_error(error)),
             Some(Ok(()) | Err(_)) | None => Ok(()),
         }

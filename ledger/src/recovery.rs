@@ -1,11 +1,13 @@
-//! Reading a directory back into memory: the newest checkpoint, then the log behind it.
+//! Recovery of a data directory into memory: loads the newest checkpoint, then replays the log after it.
 //!
-//! **A command that fails an assertion** would fail again on every replay. Where one does, the replay begins anew: memory may have been at
-//! fault. If it fails a second time, the command is listed (see [`passed_over`](crate::passed_over)) and passed over from then on. The book that
-//! it left half changed is thrown away each time; nothing is ever undone. The same happens while a ledger runs: the apply thread comes here,
-//! and goes on with what it is given, while callers wait.
+//! **A command that fails an assertion** would fail again on every replay. After the first failure the replay
+//! restarts, in case the cause was a memory error. After a second failure the command is listed (see
+//! [`skipped`](crate::skipped)) and skipped from then on. The partially modified book is discarded each time;
+//! nothing is ever rolled back. The same procedure applies at run time: the apply thread rebuilds the book
+//! here and resumes with it while callers wait.
 //!
-//! This costs nothing while all is well: nothing is caught but the end of a thread's work, and no copy of the book is kept.
+//! This has no cost in normal operation: panics are caught only around a thread's entire work, and no copy of
+//! the book is kept.
 
 use crate::error::{LedgerResult, LedgerError, error_message};
 use crate::format::{Format, check_or_create};
@@ -23,49 +25,50 @@ use std::path::Path;
 use std::sync::Arc;
 use zerocopy::FromBytes;
 
-/// The folder of a data directory where the checkpoints are.
+/// The subdirectory of a data directory that holds the checkpoints.
 pub const CHECKPOINT: &str = "checkpoint";
-/// Where the log is.
+/// The subdirectory that holds the log.
 const LOG: &str = "log";
 
-/// What recovery found; see [`Ledger::recovery`](crate::Ledger::recovery).
+/// The result of recovery; see [`Ledger::recovery`](crate::Ledger::recovery).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Recovery {
-    /// The entry up to which the checkpoint had everything.
+    /// The index of the last entry included in the checkpoint.
     pub checkpoint_index: u64,
-    /// Entries replayed from the log.
+    /// The number of entries replayed from the log.
     pub replayed_entries: u64,
-    /// Whether an unfinished last write was cut off; nothing of it was ever acknowledged.
+    /// Whether a torn final write was truncated. None of it was ever acknowledged.
     pub cut_a_torn_write: bool,
-    /// Whether the newest checkpoint was damaged, so that the one before it and a longer replay had to serve.
+    /// Whether the newest checkpoint was corrupt, so that recovery used the previous one and a longer replay.
     pub newest_checkpoint_was_damaged: bool,
 }
 
-/// An entry of the log that is no command: release 0.1.0 took such commands in. Nothing of it was done, on any replay.
+/// A log entry that is not a valid command. Release 0.1.0 accepted such entries. They have no effect on any
+/// replay.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MalformedEntry {
-    /// Its place in the log, counted from 1.
+    /// The 1-based index in the log.
     pub index: u64,
-    /// What kind of command it was to be; see [`fen_book::command::kind`].
+    /// The entry's command kind; see [`fen_book::command::kind`].
     pub kind: u16,
-    /// What is wrong with it.
+    /// The decoding error.
     pub reason: String,
 }
 
-/// A directory read back into memory, before any thread runs.
+/// A data directory recovered into memory, before any thread is started.
 pub(crate) struct Recovered {
     pub(crate) shard: Shard,
     pub(crate) store: PageStore,
     pub(crate) wal: Wal,
     pub(crate) recovery: Recovery,
-    /// How many bytes of commands were replayed, day-ends counted by their work.
+    /// The bytes of commands replayed, with day-ends weighted by their work.
     pub(crate) replayed_bytes: u64,
     pub(crate) malformed: Vec<MalformedEntry>,
-    /// What recovers the book again, should a command fail.
+    /// Rebuilds the book if a command fails.
     pub(crate) recoverer: Recoverer,
 }
 
-/// Where the books of a ledger come from.
+/// The storage from which a ledger's book is rebuilt.
 pub(crate) struct Recoverer {
     disk: Arc<dyn Disk>,
     journal: Arc<Journal>,
@@ -73,13 +76,13 @@ pub(crate) struct Recoverer {
     pub(crate) skipped: SkippedList,
 }
 
-/// The books behind an entry that had failed.
+/// The book as rebuilt up to and including a failed entry.
 pub(crate) struct Rebuilt {
     pub(crate) shard: Shard,
-    /// What became of the entry after all.
+    /// The final result of that entry.
     pub(crate) reply: LedgerResult<Reply>,
     pub(crate) replayed_bytes: u64,
-    /// Chunks that are full and not sealed.
+    /// The chunks that are full but not sealed.
     pub(crate) unsealed: Vec<Arc<Chunk>>,
 }
 
@@ -87,7 +90,7 @@ fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
     LedgerError::Open(error_message(error))
 }
 
-/// Reads a directory back. What fails an assertion is passed over; see the module.
+/// Recovers a data directory. Commands that fail an assertion are skipped; see the module documentation.
 pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<Recovered> {
     let Format { identity } = check_or_create(disk)?;
     let journal =
@@ -133,8 +136,8 @@ impl Recoverer {
         WalOptions::new(self.identity)
     }
 
-    /// The books behind an entry that has just failed, from the checkpoint in force and the log. The log may be written meanwhile, but no
-    /// checkpoint.
+    /// Rebuilds the book up to and including an entry that has just failed, from the current checkpoint and
+    /// the log. The log may be written concurrently, but a checkpoint must not be.
     pub(crate) fn rebuild(&self, entry: LogIndex) -> LedgerResult<Rebuilt> {
         let mut suspect = Some(entry.get());
         loop {
@@ -169,7 +172,8 @@ impl Recoverer {
         }
     }
 
-    /// After a replay has failed: the entry that it failed at is the next suspect, or is listed if it was.
+    /// Handles a failed replay. The failing entry becomes the next suspect or, if it already was the suspect,
+    /// is listed for skipping.
     fn handle_failure(&self, replay: LogReplay<'_>, panic: &(dyn Any + Send)) -> LedgerResult<Option<u64>> {
         let reason = panic_message(panic);
         if !replay.is_applying {
@@ -183,20 +187,20 @@ impl Recoverer {
     }
 }
 
-/// The log on its way over a checkpoint.
+/// The state of a log replay on top of a checkpoint.
 struct LogReplay<'a> {
     shard: Shard,
     skipped: &'a SkippedList,
-    /// The entry at which the replay before this one failed.
+    /// The entry at which the previous replay failed.
     suspect: Option<u64>,
-    /// The suspect, while it is applied.
+    /// The description of the suspect while it is being applied.
     suspect_entry: Option<SkippedCommand>,
     is_applying: bool,
     checkpoint_index: u64,
     replayed_entries: u64,
     replayed_bytes: u64,
     malformed: Vec<MalformedEntry>,
-    /// To the last entry.
+    /// The reply to the last entry.
     reply: Option<LedgerResult<Reply>>,
 }
 
@@ -218,7 +222,7 @@ impl<'a> LogReplay<'a> {
         }
     }
 
-    /// Applies what the checkpoint does not have.
+    /// Applies an entry unless the checkpoint already includes it.
     fn replay_frame(&mut self, found: &RecoveredFrame<'_>) -> Result<(), String> {
         let RecoveredFrame::Entry(entry) = found else { return Ok(()) };
         if entry.index <= self.shard.applied() {
@@ -243,7 +247,7 @@ impl<'a> LogReplay<'a> {
         Ok(())
     }
 
-    /// Applies an entry, but for what is listed of it. Its time passes all the same.
+    /// Applies an entry, omitting whatever is listed as skipped. The clock advances either way.
     fn apply(&mut self, entry: &Entry<'_>, command: &Command<'_>) -> LedgerResult<LedgerResult<Reply>> {
         let listed = self.skipped.for_entry(entry.index.get());
         if let Some(skipped_entry) = listed.iter().find(|listed| listed.set_aside.is_none()) {
@@ -258,14 +262,15 @@ impl<'a> LogReplay<'a> {
     }
 }
 
-/// The shard of a checkpoint, before the log is replayed.
+/// A shard restored from a checkpoint, before the log is replayed.
 struct Restored {
     store: PageStore,
     shard: Shard,
     newest_was_corrupt: bool,
 }
 
-/// The shard of the newest checkpoint; where that is damaged, of the one before, for which the log is kept too.
+/// Restores the shard from the newest checkpoint or, if that is corrupt, from the previous one, whose log is
+/// also retained.
 fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restored> {
     let path = Path::new(CHECKPOINT);
     let newest = PageStore::open(Arc::clone(disk), path);
@@ -281,7 +286,7 @@ fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restore
     let generations = PageStore::generations(disk.as_ref(), path).unwrap_or_default();
     let previous = generations.iter().rev().nth(1).filter(|_| is_corruption);
     let older = previous.and_then(|number| PageStore::open_generation(Arc::clone(disk), path, *number).ok());
-    // If the older one is no better, what is wrong with the newest is what people must know.
+    // If the older checkpoint also fails, report the newest one's error to the operator.
     let restored = older.and_then(|store| {
         let shard = Shard::restore(&store, Arc::clone(journal)).ok()?;
         Some(Restored { store, shard, newest_was_corrupt: true })
@@ -292,7 +297,8 @@ fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restore
     restored.ok_or(error)
 }
 
-/// Whether a checkpoint that could not be restored has rotted, and is not merely another release's.
+/// Returns whether a checkpoint failed to restore because it is corrupt, rather than because another release
+/// wrote it.
 fn is_corruption(open_result: Result<PageStore, CheckpointError>) -> bool {
     let error = match open_result {
         Ok(store) => store.load(&mut |_, _| Ok(())).err(),
@@ -301,13 +307,13 @@ fn is_corruption(open_result: Result<PageStore, CheckpointError>) -> bool {
     matches!(error, Some(CheckpointError::Corrupt { .. } | CheckpointError::CorruptPage { .. }))
 }
 
-/// What the checkpoint in force says of the log; where there is none, all of the log is replayed.
+/// Returns the current checkpoint's header. Without a checkpoint, the entire log is replayed.
 pub(crate) fn checkpoint_header(store: &PageStore) -> CheckpointHeader {
     let default_header = CheckpointHeader { replay_from: SegmentNumber::FIRST.get(), ..CheckpointHeader::default() };
     CheckpointHeader::read_from_bytes(store.header()).unwrap_or(default_header)
 }
 
-/// Replay seals as it goes: chunks that were sealed before the crash are only let go of.
+/// Seals full chunks during replay. Chunks that were sealed before the crash are only evicted.
 fn seal_now(shard: &mut Shard) -> LedgerResult<()> {
     for chunk in shard.take_full_chunks() {
         if shard.journal().chunks() <= chunk.number {
@@ -323,7 +329,7 @@ fn seal_now(shard: &mut Shard) -> LedgerResult<()> {
     Ok(())
 }
 
-/// The same beside a seal thread that has nothing under way: gives out what it is to seal.
+/// Evicts chunks that are already sealed and returns the rest for the seal thread, which must be idle.
 fn evict_sealed_chunks(shard: &mut Shard) -> Vec<Arc<Chunk>> {
     let mut unsealed = Vec::new();
     for chunk in shard.take_full_chunks() {

@@ -1,6 +1,6 @@
-//! What people ask of the books as a whole: the trial balance, the loan portfolio, how far day-end is.
+//! Ledger-wide reports: the trial balance, the loan portfolio and day-end status.
 //!
-//! Each is read at one moment, between two commands; commands wait meanwhile.
+//! Each report is a consistent snapshot, read between two commands. Commands wait while it is read.
 
 use crate::Ledger;
 use crate::as_of::look_as_of;
@@ -15,24 +15,24 @@ use std::collections::BTreeMap;
 
 pub use fen_book::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice, Vintage};
 
-/// One line of a trial balance: the accounts of one kind in one ledger.
+/// One line of a trial balance: the accounts with one code in one ledger.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct TrialBalanceLine {
     /// The ledger.
     pub ledger: u32,
     /// The accounts' code.
     pub code: u16,
-    /// What loan control accounts of that code are for.
+    /// The role, if these are loan control accounts.
     pub role: Option<&'static str>,
-    /// How many accounts.
+    /// The number of accounts.
     pub accounts: u64,
-    /// All posted debits.
+    /// Total posted debits.
     pub debits: Total,
-    /// All posted credits.
+    /// Total posted credits.
     pub credits: Total,
-    /// What the accounts with more debits have more.
+    /// The sum of all net debit balances.
     pub debit_balances: Total,
-    /// What the accounts with more credits have more.
+    /// The sum of all net credit balances.
     pub credit_balances: Total,
 }
 
@@ -46,7 +46,8 @@ impl TrialBalanceLine {
         self.accounts += 1;
         self.debits.add(account.debits_posted);
         self.credits.add(account.credits_posted);
-        // Money on its way between shards is a debit on one and a credit on the other: nobody's balance.
+        // Money in transit is a debit on one shard and a credit on the other, so it is not counted as a
+        // balance.
         if is_clearing(account.id) {
             return;
         }
@@ -56,51 +57,51 @@ impl TrialBalanceLine {
     }
 }
 
-/// How far day-end is.
+/// The progress of day-end processing.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct DayEndStatus {
-    /// The bank's day; none before the first loan event or day-end.
+    /// The current business date; `None` before the first loan event or day-end.
     pub business_date: Option<BusinessDate>,
-    /// The last day closed, and the stamp of its last chunk.
+    /// The last closed day and the timestamp of its last chunk.
     pub last_closed: Option<(BusinessDate, Timestamp)>,
 }
 
 impl Ledger {
-    /// Every kind of account with its sums, by ledger and code.
+    /// Returns the trial balance, by ledger and code.
     ///
     /// # Errors
-    /// [`Fault::Stopped`](crate::Fault::Stopped).
+    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
     pub fn trial_balance(&self) -> LedgerResult<Vec<TrialBalanceLine>> {
         self.look(|book| accounts(book).collect::<TrialBalance>().into_lines())
     }
 
-    /// The same as it stood at the end of a business date; see the module `as_of`.
+    /// Returns the trial balance at the end of a business date; see the `as_of` module.
     ///
     /// # Errors
-    /// [`Fault::Stopped`](crate::Fault::Stopped); [`Fault::Damaged`](crate::Fault::Damaged), where a segment from then
-    /// on cannot be read.
+    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped, or
+    /// [`Fault::Damaged`](crate::Fault::Damaged) if a segment written since that date cannot be read.
     pub fn trial_balance_as_of(&self, date: BusinessDate) -> LedgerResult<Vec<TrialBalanceLine>> {
         trial_balance_as_of(self, date)
     }
 
-    /// The loan book as it stands.
+    /// Returns the current loan portfolio.
     ///
     /// # Errors
-    /// [`Fault::Stopped`](crate::Fault::Stopped).
+    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
     pub fn portfolio(&self) -> LedgerResult<Portfolio> {
         self.look(Book::portfolio)
     }
 
-    /// The business date, and the last day closed.
+    /// Returns the business date and the last closed day.
     ///
     /// # Errors
-    /// [`Fault::Stopped`](crate::Fault::Stopped).
+    /// Returns [`Fault::Stopped`](crate::Fault::Stopped) if the ledger has stopped.
     pub fn day_end_status(&self) -> LedgerResult<DayEndStatus> {
         self.look(day_end_status)
     }
 }
 
-/// The business date, and the last day closed.
+/// Returns the business date and the last closed day.
 pub fn day_end_status(book: &Book) -> DayEndStatus {
     let started_days = book.loans().days().lines();
     let last = started_days.last().filter(|_| started_days.len() > 1);
@@ -110,33 +111,33 @@ pub fn day_end_status(book: &Book) -> DayEndStatus {
     }
 }
 
-/// As [`Ledger::trial_balance_as_of`], for embedded books and for those of a shard.
+/// Like [`Ledger::trial_balance_as_of`], for both an embedded ledger and a shard.
 ///
 /// # Errors
-/// As there.
+/// Returns the same errors as that method.
 pub fn trial_balance_as_of(history: &impl Past, date: BusinessDate) -> LedgerResult<Vec<TrialBalanceLine>> {
     look_as_of(history, date, |snapshot| snapshot.accounts().collect::<TrialBalance>().into_lines())
 }
 
-/// Every account as it is now, in the order of their opening.
+/// Returns the current state of every account, in the order they were opened.
 pub fn accounts(book: &Book) -> impl Iterator<Item = Account> + '_ {
     let slots = (0_u32..).take(book.accounts().len()).map(AccountSlot::new);
     slots.map(|slot| fen_book::accounts::shown(book.accounts().get(slot)))
 }
 
-/// A trial balance being made: of accounts, or of the parts that several shards have made.
+/// A trial balance builder, fed with accounts or with the partial results of several shards.
 #[derive(Clone, Default, Debug)]
 pub struct TrialBalance {
     lines: BTreeMap<(u32, u16), TrialBalanceLine>,
 }
 
 impl TrialBalance {
-    /// Takes an account in.
+    /// Adds an account.
     pub fn add(&mut self, account: &Account) {
         self.lines.entry((account.ledger.get(), account.code.get())).or_default().add(account);
     }
 
-    /// Takes a line in: the accounts of that kind elsewhere, none of which is met here too.
+    /// Merges a line from another shard. None of its accounts may also be added here.
     pub fn include(&mut self, part: &TrialBalanceLine) {
         let line = self.lines.entry((part.ledger, part.code)).or_default();
         (line.ledger, line.code, line.role) = (part.ledger, part.code, line.role.or(part.role));
@@ -147,7 +148,7 @@ impl TrialBalance {
         line.credit_balances.include(part.credit_balances);
     }
 
-    /// The lines, by ledger and code.
+    /// Returns the lines, ordered by ledger and code.
     pub fn into_lines(self) -> Vec<TrialBalanceLine> {
         self.lines.into_values().collect()
     }
@@ -156,7 +157,7 @@ impl TrialBalance {
 impl FromIterator<Account> for TrialBalance {
     fn from_iter<I: IntoIterator<Item = Account>>(accounts: I) -> Self {
         let mut balance = Self::default();
-        // Accounts of one kind come in long rows: of millions, few need to look for their line.
+        // Accounts of the same kind come in long runs, so only a few out of millions need a map lookup.
         let mut run: Option<TrialBalanceLine> = None;
         for account in accounts {
             let kind = (account.ledger.get(), account.code.get());

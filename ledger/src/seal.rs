@@ -1,4 +1,4 @@
-//! The seal thread: turns full chunks into segments.
+//! The seal thread, which turns full chunks into segments.
 
 use crate::error::{LedgerError, error_message};
 use crate::notification::Notification;
@@ -10,21 +10,21 @@ use fen_store::disk_space::DiskSpace;
 use fen_store::journal::{Journal, JournalError};
 use std::sync::Arc;
 
-/// Everything that the seal thread owns.
+/// The state of the seal thread.
 pub(crate) struct Sealer {
     pub(crate) journal: Arc<Journal>,
     pub(crate) notifications: Sender<Notification>,
     pub(crate) sealed: Sender<u32>,
-    /// Wakes the thread that tidies up behind this one.
+    /// Wakes the maintenance thread.
     pub(crate) wake_maintenance: Sender<()>,
     /// Wakes the thread that feeds the secondary indexes.
     pub(crate) wake_indexer: Sender<()>,
-    /// Closed when the ledger is.
+    /// Closed when the ledger closes.
     pub(crate) disk_space: DiskSpace,
 }
 
 impl Sealer {
-    /// Runs until the apply thread is gone, or a segment cannot be written.
+    /// Runs until the apply thread exits or a segment cannot be written.
     pub(crate) fn run(self, chunks: &Receiver<Arc<Chunk>>) {
         lower_priority();
         while let Ok(chunk) = chunks.recv() {
@@ -32,7 +32,7 @@ impl Sealer {
             let sealed = self
                 .disk_space
                 .retry_while_full(JournalError::is_full, || self.journal.seal(&chunk, &touched_ids(&chunk)));
-            // Dropped here, so that the book can use its memory again.
+            // Drop the chunk here so that the book can reuse its memory.
             drop(chunk);
             let Some(sealed) = sealed else { return };
             if let Err(error) = sealed {

@@ -1,13 +1,15 @@
-//! Searches: accounts and transfers by every field and every range of it, combined.
+//! Searches for accounts and transfers by any combination of fields and ranges.
 //!
-//! What asks for one `user_data_128` or one customer asks an index ([`lookup`](crate::lookup)); what asks for one value
-//! of a ledger, a code or another field of the client's passes by the segments and blocks that cannot have it; what names
-//! an account walks its entries; all else looks at every transfer of the period, or every account.
+//! A search for a single `user_data_128` or customer uses an index ([`lookup`](crate::lookup)). A search for
+//! a single ledger, code or other client field skips the segments and blocks that cannot contain it. A search
+//! by account walks that account's entries. Any other search scans every transfer in the period, or every
+//! account.
 //!
-//! **Invariants.** A search tells what a look at every record would tell, in the same order. To go on, ask again with
-//! the period cut at the last stamp told: stamps are unique. A damaged piece is named, and the rest is told.
+//! **Invariants.** A search returns the same results, in the same order, as a full scan. To paginate, repeat
+//! it with the period cut at the last returned timestamp; timestamps are unique. Corrupt parts of history are
+//! reported, and the rest is still returned.
 //!
-//! Limits: [`FOUND_MAX`] found at once. Tested in `ledger/tests/history`.
+//! Limits: [`FOUND_MAX`] results per search. Tested in `ledger/tests/history`.
 
 use crate::cursor::Direction;
 use crate::error::{LedgerResult, dedup_messages, error_message};
@@ -22,10 +24,10 @@ use fen_book::{
 use std::ops::{Range, RangeInclusive};
 use std::sync::Arc;
 
-/// The most that one search tells.
+/// The maximum number of results of one search.
 pub const FOUND_MAX: u32 = 8_189;
 
-/// A range of a field's values, both ends inclusive; the default is no test.
+/// An inclusive range of a field's values. The default matches everything.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Bounds<T>(Option<RangeInclusive<T>>);
 
@@ -42,18 +44,18 @@ impl<T> From<RangeInclusive<T>> for Bounds<T> {
 }
 
 impl<T: PartialOrd + Copy> Bounds<T> {
-    /// This value alone.
+    /// Matches only this value.
     pub fn only(value: T) -> Self {
         Self(Some(value..=value))
     }
 
-    /// The same bounds of another kind of value, which must rise as this one does.
+    /// Converts the bounds to another type. The conversion must preserve order.
     #[must_use]
     pub fn map<U>(&self, convert: impl Fn(T) -> U) -> Bounds<U> {
         Bounds(self.0.as_ref().map(|bounds| convert(*bounds.start())..=convert(*bounds.end())))
     }
 
-    /// Both ends; nothing where there is no test.
+    /// Returns both ends, or `None` if unbounded.
     pub fn ends(&self) -> Option<(T, T)> {
         self.0.as_ref().map(|bounds| (*bounds.start(), *bounds.end()))
     }
@@ -62,7 +64,7 @@ impl<T: PartialOrd + Copy> Bounds<T> {
         self.0.as_ref().is_none_or(|bounds| bounds.contains(value))
     }
 
-    /// The one value that the bounds leave, if they leave one.
+    /// Returns the value if the bounds match exactly one.
     fn single(&self) -> Option<T> {
         let single = self.0.as_ref().filter(|bounds| bounds.start() == bounds.end());
         single.map(|bounds| *bounds.start())
@@ -70,7 +72,7 @@ impl<T: PartialOrd + Copy> Bounds<T> {
 }
 
 impl Bounds<Timestamp> {
-    /// What is left of them behind a stamp, in the direction of a search.
+    /// Returns the part of the bounds after a timestamp, in the direction of the search.
     #[must_use]
     pub fn behind(&self, timestamp: Timestamp, direction: Direction) -> Self {
         let (min, max) = self.ends().unwrap_or((Timestamp::ZERO, Timestamp::MAX));
@@ -81,47 +83,48 @@ impl Bounds<Timestamp> {
     }
 }
 
-/// Which transfers are searched for; all tests must hold.
+/// The criteria of a transfer search. All must match.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct TransferSearch {
-    /// Who it is.
+    /// The transfer's id.
     pub id: Bounds<TransferId>,
     /// The debited account.
     pub debit_account_id: Option<AccountId>,
     /// The credited account.
     pub credit_account_id: Option<AccountId>,
-    /// The account on either side.
+    /// An account on either side.
     pub account_id: Option<AccountId>,
-    /// How much.
+    /// The amount.
     pub amount: Bounds<Amount>,
-    /// What it posts or voids.
+    /// The pending transfer that it posts or voids.
     pub pending_id: Bounds<TransferId>,
-    /// The client's own.
+    /// Client-defined data.
     pub user_data_128: Bounds<u128>,
-    /// The client's own.
+    /// Client-defined data.
     pub user_data_64: Bounds<u64>,
-    /// The client's own.
+    /// Client-defined data.
     pub user_data_32: Bounds<u32>,
-    /// How long it reserves.
+    /// The timeout of a reservation.
     pub timeout: Bounds<TimeoutSeconds>,
-    /// Currency or asset.
+    /// The currency or asset.
     pub ledger: Bounds<LedgerCode>,
     /// The transfer's code.
     pub code: Bounds<Code>,
-    /// Flags that it must have.
+    /// Flags that must be set.
     pub flags: TransferFlags,
-    /// Flags that it must not have.
+    /// Flags that must not be set.
     pub flags_without: TransferFlags,
-    /// When it was booked.
+    /// The booking time.
     pub timestamp: Bounds<Timestamp>,
-    /// Which come first.
+    /// The sort order.
     pub direction: Direction,
-    /// At most so many, and at most [`FOUND_MAX`].
+    /// The maximum number of results, capped at [`FOUND_MAX`].
     pub limit: u32,
 }
 
 impl TransferSearch {
-    /// Whether a transfer is searched for. One between shards is told by its payer's, and by its payee's where his account is asked for.
+    /// Returns whether a transfer matches. A cross-shard transfer is returned by the payer's shard, and by
+    /// the payee's shard if the search names the payee's account.
     pub fn finds(&self, transfer: &Transfer) -> bool {
         let names_account = self.account_id.or(self.debit_account_id).or(self.credit_account_id).is_some();
         if transfer.flags.contains(TransferFlags::FROM_ELSEWHERE) && !names_account {
@@ -155,7 +158,7 @@ impl TransferSearch {
         found.len() >= usize::try_from(self.limit()).unwrap_or(usize::MAX)
     }
 
-    /// What of the search the segments' zones and the blocks' columns can answer.
+    /// Returns the part of the search that segment zone maps and block columns can evaluate.
     fn coarse_filter(&self) -> QueryFilter {
         let timestamps = self.timestamps();
         QueryFilter {
@@ -177,7 +180,7 @@ impl TransferSearch {
         bounds.map_or((Timestamp::ZERO, Timestamp::ZERO), |bounds| (*bounds.start(), highest(*bounds.end())))
     }
 
-    /// Nothing can be found.
+    /// Returns whether the search cannot match anything.
     fn is_empty(&self) -> bool {
         let empty =
             self.timestamp.0.as_ref().is_some_and(|bounds| bounds.is_empty() || bounds.end().is_zero());
@@ -185,59 +188,59 @@ impl TransferSearch {
     }
 }
 
-/// Whose accounts are searched for.
+/// The owners whose accounts are searched.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Holders {
-    /// All.
+    /// All accounts.
     #[default]
     Anyone,
-    /// Not the bank's own.
+    /// All accounts except the bank's own.
     Customers,
-    /// The bank's own, whose ids have an upper half of all ones.
+    /// The bank's own accounts, whose ids have an upper half of all ones.
     Bank,
 }
 
-/// Which accounts are searched for; all tests must hold.
+/// The criteria of an account search. All must match.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AccountSearch {
-    /// Whose they are.
+    /// The kind of owner.
     pub holders: Holders,
-    /// Who it is.
+    /// The account's id.
     pub id: Bounds<AccountId>,
-    /// Whose it is.
+    /// The customer number.
     pub customer: Option<u64>,
-    /// Reserved debits.
+    /// Pending debits.
     pub debits_pending: Bounds<Amount>,
     /// Posted debits.
     pub debits_posted: Bounds<Amount>,
-    /// Reserved credits.
+    /// Pending credits.
     pub credits_pending: Bounds<Amount>,
     /// Posted credits.
     pub credits_posted: Bounds<Amount>,
-    /// The client's own.
+    /// Client-defined data.
     pub user_data_128: Bounds<u128>,
-    /// The client's own.
+    /// Client-defined data.
     pub user_data_64: Bounds<u64>,
-    /// The client's own.
+    /// Client-defined data.
     pub user_data_32: Bounds<u32>,
-    /// Currency or asset.
+    /// The currency or asset.
     pub ledger: Bounds<LedgerCode>,
     /// The account's code.
     pub code: Bounds<Code>,
-    /// Flags that it must have.
+    /// Flags that must be set.
     pub flags: AccountFlags,
-    /// Flags that it must not have.
+    /// Flags that must not be set.
     pub flags_without: AccountFlags,
-    /// When it was opened.
+    /// The opening time.
     pub timestamp: Bounds<Timestamp>,
-    /// Which come first.
+    /// The sort order.
     pub direction: Direction,
-    /// At most so many, and at most [`FOUND_MAX`].
+    /// The maximum number of results, capped at [`FOUND_MAX`].
     pub limit: u32,
 }
 
 impl AccountSearch {
-    /// Whether an account is searched for.
+    /// Returns whether an account matches.
     pub fn finds(&self, account: &Account) -> bool {
         let matches_holder = match self.holders {
             Holders::Anyone => true,
@@ -258,7 +261,8 @@ impl AccountSearch {
             && self.timestamp.contains(&account.timestamp)
     }
 
-    /// Whether the balances are as asked for: what of one of the bank's own accounts only the sum of its parts can tell.
+    /// Returns whether the balances match. For the bank's own accounts, this must be evaluated on the sum of
+    /// their per-shard parts.
     pub fn finds_balances(&self, account: &Account) -> bool {
         self.debits_pending.contains(&account.debits_pending)
             && self.debits_posted.contains(&account.debits_posted)
@@ -277,7 +281,8 @@ impl AccountSearch {
         }
     }
 
-    /// The slots of the accounts that were opened in time: their stamps rise, so a page costs what it looks at.
+    /// Returns the slots of the accounts opened within the time bounds. Timestamps increase with the slot, so
+    /// a page costs only the accounts that it scans.
     fn slots(&self, book: &Book) -> Range<u32> {
         let count = u32::try_from(book.accounts().len()).unwrap_or(u32::MAX);
         let timestamp = |slot: u32| book.accounts().get(AccountSlot::new(slot)).timestamp;
@@ -314,10 +319,11 @@ fn scan_tail(book: &Book, search: &TransferSearch) -> Vec<Transfer> {
     }
 }
 
-/// The stamps of a period, as bounds of a search. By value dates nothing is searched: they count as days of booking.
+/// Converts a period to timestamp bounds. Searching by value date is not supported: value dates are treated
+/// as booking dates.
 ///
 /// # Errors
-/// [`crate::Fault::Stopped`].
+/// Returns [`crate::Fault::Stopped`] if the ledger has stopped.
 pub fn booked_in(history: &impl Past, period: Period) -> LedgerResult<Bounds<Timestamp>> {
     let period = match period {
         Period::All => return Ok(Bounds::default()),
@@ -328,10 +334,10 @@ pub fn booked_in(history: &impl Past, period: Period) -> LedgerResult<Bounds<Tim
     Ok((first..=end.map_or(Timestamp::MAX, |end| Timestamp::new(end.get().saturating_sub(1)))).into())
 }
 
-/// The accounts that a search finds, in the order of their opening.
+/// Returns the accounts that match a search, in the order they were opened.
 ///
 /// # Errors
-/// [`crate::Fault::Stopped`].
+/// Returns [`crate::Fault::Stopped`] if the ledger has stopped.
 pub fn accounts(history: &impl Past, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
     if let Some(customer) = search.customer {
         let mut found = accounts_of(history, customer)?;
@@ -346,19 +352,19 @@ pub fn accounts(history: &impl Past, search: &AccountSearch) -> LedgerResult<Vec
     history.look(move |book| search.scan(book))
 }
 
-/// What a search of transfers comes to.
+/// The result of a transfer search.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct FoundTransfers {
-    /// In the order that was asked for.
+    /// The matching transfers, in the requested order.
     pub transfers: Vec<Transfer>,
-    /// Each piece of history that could not be read, in words; transfers may be missing for it.
+    /// A message for each part of history that could not be read. Transfers may be missing as a result.
     pub faults: Vec<Arc<str>>,
 }
 
-/// The transfers that a search finds, in the order of booking.
+/// Returns the transfers that match a search, in booking order.
 ///
 /// # Errors
-/// [`crate::Fault::Stopped`].
+/// Returns [`crate::Fault::Stopped`] if the ledger has stopped.
 pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<FoundTransfers> {
     if search.is_empty() {
         return Ok(FoundTransfers::default());
@@ -391,7 +397,7 @@ pub fn transfers(history: &impl Past, search: &TransferSearch) -> LedgerResult<F
     Ok(FoundTransfers { transfers: found, faults: dedup_messages(errors) })
 }
 
-/// The entries of an account that a search finds.
+/// Returns the entries of one account that match a search.
 fn entries(history: &impl Past, account_id: AccountId, search: &TransferSearch) -> LedgerResult<FoundTransfers> {
     let (min, max) = search.timestamps();
     let (direction, limit) = (search.direction, LINES_MAX);

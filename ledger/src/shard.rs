@@ -1,8 +1,8 @@
-//! One shard: the book with the history that storage keeps for it. Single-threaded; threads belong to the caller.
+//! A shard: the book together with its stored history. Single-threaded; the caller owns any threads.
 //!
-//! **Invariants.** Commands are applied in the order of their log indexes, each once. Before a command is
-//! applied, [`Prefetch`] holds every sealed record that it can name. A chunk leaves the book only when the journal
-//! has it durable and indexed.
+//! **Invariants.** Commands are applied exactly once, in log index order. Before a command is applied,
+//! [`Prefetch`] holds every sealed record that it can refer to. A chunk is evicted from the book only once it
+//! is durable and indexed in the journal.
 
 use crate::error::{LedgerResult, LedgerError, error_message};
 use fen_book::home::Slots;
@@ -21,36 +21,37 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// What a checkpoint says of the log beside the book's own header.
+/// A checkpoint's header: the log position and the book's own header.
 #[derive(Clone, Copy, Default, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct CheckpointHeader {
-    /// The layout of the pages, so that a later release can tell.
+    /// The page layout version, for later releases to check.
     pub version: u64,
-    /// The last entry applied.
+    /// The index of the last applied entry.
     pub applied: u64,
-    /// The log segment that holds it: replay starts here.
+    /// The log segment that contains that entry. Replay starts here.
     pub replay_from: u64,
     /// The book's counts.
     pub book: Header,
 }
 
-/// Tables of a checkpoint from this number on are not the book's, but belong to the owner of the log beside it.
+/// The first checkpoint table number that belongs to the log owner rather than to the book.
 pub const OTHER_TABLES: u16 = 256;
 
-/// The layout that this release writes.
+/// The layout version that this release writes.
 pub const CHECKPOINT_VERSION: u64 = 3;
 
-/// Has a damaged segment replaced by a sound copy and waits for that; whether it was.
+/// A callback that replaces a corrupt segment with an intact copy, blocks until that is done, and returns
+/// whether it succeeded.
 pub type Repairer = Arc<dyn Fn(&JournalError) -> bool + Send + Sync>;
 
 /// The name of [`Repairer`] in release 0.1.0.
 pub type Mender = Repairer;
 
-/// So often one command has history repaired before it gives up.
+/// The maximum number of history repairs for one command before it fails.
 const REPAIRS_MAX: usize = 8;
 
-/// See the module's words.
+/// A shard. See the module documentation.
 pub struct Shard {
     book: Book,
     journal: Arc<Journal>,
@@ -61,12 +62,13 @@ pub struct Shard {
     day_end_work: DayEndWork,
 }
 
-/// What day-ends have done, as bytes of transfers that take about as long to apply: their commands are a few bytes, whatever they cause.
+/// The work done by day-ends, expressed as bytes of transfers that take about as long to apply. A day-end
+/// command is only a few bytes, however much work it causes.
 #[derive(Default)]
 struct DayEndWork {
-    /// Of the one that is under way.
+    /// The work of the day-end in progress.
     in_progress: u64,
-    /// Of those that are done, and that nobody has asked for yet.
+    /// The work of completed day-ends that has not been collected yet.
     done: u64,
 }
 
@@ -80,10 +82,10 @@ impl DayEndWork {
 }
 
 impl Shard {
-    /// The shard as its last checkpoint has it; the log goes on from [`Shard::applied`].
+    /// Restores the shard from its last checkpoint. Replay resumes after [`Shard::applied`].
     ///
     /// # Errors
-    /// [`Fault::Open`], where a page or the header is damaged or from another release.
+    /// Returns [`LedgerError::Open`] if a page or the header is corrupt or from another release.
     pub fn restore(store: &PageStore, journal: Arc<Journal>) -> LedgerResult<Self> {
         let restored = Self::restore_beside(store, journal, &mut |page, _| {
             Err(format!("table {} is unknown to this release", page.table))
@@ -91,12 +93,12 @@ impl Shard {
         restored.map_err(|error| if let LedgerError::Damaged(message) = error { LedgerError::Open(message) } else { error })
     }
 
-    /// As [`Shard::restore`], for a checkpoint that holds tables beside the book's, from [`OTHER_TABLES`] on: their
-    /// pages are handed to `others`, in order.
+    /// Like [`Shard::restore`], for a checkpoint with additional tables numbered from [`OTHER_TABLES`]. Their
+    /// pages are passed to `others` in order.
     ///
     /// # Errors
-    /// [`Fault::Damaged`] where bytes are not what was written, which another member's copy repairs; else as
-    /// [`Shard::restore`], and whatever `others` finds wrong.
+    /// Returns [`LedgerError::Damaged`] if the data is corrupt, which another replica's copy can repair.
+    /// Otherwise same as [`Shard::restore`], plus any error from `others`.
     pub fn restore_beside(
         store: &PageStore,
         journal: Arc<Journal>,
@@ -116,7 +118,7 @@ impl Shard {
                 day_end_work: DayEndWork::default(),
             });
         }
-        // What follows the header belongs to the owner of the log.
+        // The bytes after the header belong to the log owner.
         let (header, _log_owner_data) = CheckpointHeader::read_from_prefix(store.header()).map_err(|_| {
             open_error(&"the checkpoint's header has the wrong size: it was written by another release")
         })?;
@@ -152,7 +154,8 @@ impl Shard {
         })
     }
 
-    /// What this shard does about a damaged segment that a command needs; without it such a command is a fault.
+    /// Sets the handler for a corrupt segment that a command needs. Without one, such a command returns an
+    /// error.
     pub fn set_repairer(&mut self, repairer: Option<Repairer>) {
         self.repairer = repairer;
     }
@@ -175,22 +178,22 @@ impl Shard {
         self.set_repairer(repairer);
     }
 
-    /// The book, to be read.
+    /// Returns the book for reading.
     pub fn book(&self) -> &Book {
         &self.book
     }
 
-    /// The sealed journal.
+    /// Returns the sealed journal.
     pub fn journal(&self) -> &Arc<Journal> {
         &self.journal
     }
 
-    /// The last entry applied.
+    /// Returns the index of the last applied entry.
     pub fn applied(&self) -> LogIndex {
         self.applied
     }
 
-    /// The log segment from which entries may still be needed after a restart from the last checkpoint.
+    /// Returns the first log segment that a restart from the last checkpoint may need.
     pub fn replay_from(&self) -> SegmentNumber {
         self.replay_from
     }
@@ -198,7 +201,8 @@ impl Shard {
     /// Applies the next entry of the log.
     ///
     /// # Errors
-    /// [`Fault::Stopped`], where history that the command names cannot be read: the node must not guess.
+    /// Returns [`LedgerError::Stopped`] if history that the command refers to cannot be read, because the
+    /// node must not guess.
     pub fn apply(&mut self, index: LogIndex, command: &Command<'_>, timestamp: Timestamp) -> LedgerResult<Reply> {
         assert!(index.get() == self.applied.get() + 1, "entries are applied in order, none left out");
         let prefetch = self.prefetch(command)?;
@@ -211,13 +215,13 @@ impl Shard {
         Ok(reply)
     }
 
-    /// What day-ends have done since this was asked last, as bytes of transfers that take about as long to apply again. One that is under way
-    /// counts when it is done, so that no checkpoint begins for it in its midst.
+    /// Returns the work of day-ends since the last call, as bytes of transfers that take about as long to
+    /// replay. A day-end counts only once it completes, so that it never triggers a checkpoint midway.
     pub fn take_day_end_bytes(&mut self) -> u64 {
         std::mem::take(&mut self.day_end_work.done)
     }
 
-    /// What storage knows of what a command names.
+    /// Loads the stored records that a command refers to.
     fn prefetch(&self, command: &Command<'_>) -> LedgerResult<Prefetch> {
         if self.journal.chunks() == 0 {
             return Ok(Prefetch::nothing());
@@ -238,8 +242,8 @@ impl Shard {
         error.is_corruption() && self.repairer.as_ref().is_some_and(|repairer| repairer(error))
     }
 
-    /// While the log is replayed the journal is ahead of the book: what the book has not applied yet, it must
-    /// not prefetch.
+    /// During replay the journal is ahead of the book, so records that the book has not applied yet must not
+    /// be prefetched.
     fn look_up(&self, referenced: &Named) -> Result<Prefetch, JournalError> {
         let mut prefetch = Prefetch::nothing();
         let below = self.tail_start();
@@ -248,7 +252,7 @@ impl Shard {
         let mut posted = Vec::new();
         for ids in [&referenced.ids, &resolved] {
             for (_, found) in self.journal.find_transfers_before(below, ids)? {
-                // When a payment was reserved says on which day it counted.
+                // The time of a payment's reservation determines the day on which it was counted.
                 if found.record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
                     posted.push(found.record.pending_id);
                 }
@@ -272,10 +276,10 @@ impl Shard {
         Ok(prefetch)
     }
 
-    /// A record by its id, sealed or in memory; the mark of a burned id is one too.
+    /// Finds a sealed or in-memory record by id. Burned-id markers are records too.
     ///
     /// # Errors
-    /// [`Fault::Stopped`], where history cannot be read.
+    /// Returns [`LedgerError::Stopped`] if history cannot be read.
     pub fn find_record(&self, id: TransferId) -> LedgerResult<Option<Transfer>> {
         if let Some(record) = self.book.tail().find(id) {
             return Ok(Some(*record));
@@ -285,12 +289,12 @@ impl Shard {
         Ok(found.into_iter().next().map(|(_, found)| found.record))
     }
 
-    /// The number of the first record that the book still has.
+    /// Returns the number of the first record that the book still holds.
     pub fn tail_start(&self) -> fen_book::RecordNumber {
         self.book.tail_start()
     }
 
-    /// Full chunks that were not handed out before, to be sealed.
+    /// Returns the full chunks to be sealed that were not returned before.
     pub fn take_full_chunks(&mut self) -> Vec<Arc<Chunk>> {
         let next = self.next_to_seal;
         let full: Vec<Arc<Chunk>> =
@@ -301,71 +305,71 @@ impl Shard {
         full
     }
 
-    /// Lets go of a chunk that the journal has.
+    /// Evicts a chunk that the journal has sealed.
     pub fn chunk_is_sealed(&mut self, number: u32) {
         assert!(self.journal.chunks() > number, "a chunk is let go only when the journal has it");
         self.book.forget_chunk(number);
     }
 
-    /// As [`Book::behave`].
+    /// See [`Book::behave`].
     pub fn behave(&mut self, version: Behaviour) {
         self.book.behave(version);
     }
 
-    /// As [`Book::pays_elsewhere`].
+    /// See [`Book::pays_elsewhere`].
     pub fn pays_elsewhere(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
         self.book.pays_elsewhere(payees);
     }
 
-    /// As [`Book::takes_steps`].
+    /// See [`Book::takes_steps`].
     pub fn takes_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
         self.book.takes_steps(steps);
     }
 
-    /// As [`Book::moves_between_shards`].
+    /// See [`Book::moves_between_shards`].
     pub fn moves_between_shards(&mut self) {
         self.book.moves_between_shards();
     }
 
-    /// As [`Book::forget_sent`].
+    /// See [`Book::forget_sent`].
     pub fn forget_sent(&mut self, payments: &[TransferId]) {
         for id in payments {
             self.book.forget_sent(*id);
         }
     }
 
-    /// As [`Book::pays_what_is_due`].
+    /// See [`Book::pays_what_is_due`].
     pub fn pays_what_is_due(&mut self, transfers: BTreeSet<TransferId>) {
         self.book.pays_what_is_due(transfers);
     }
 
-    /// As [`Book::asked_by`].
+    /// See [`Book::asked_by`].
     pub fn asked_by(&mut self, name: &str) {
         self.book.asked_by(name);
     }
 
-    /// As [`Book::tell_grants`].
+    /// See [`Book::tell_grants`].
     pub fn tell_grants(&mut self, grants: &str) {
         self.book.tell_grants(grants);
     }
 
-    /// As [`Book::serve`].
+    /// See [`Book::serve`].
     pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
         self.book.serve(visible, deciding);
     }
 
-    /// As [`Book::set_aside_in_day_end`].
+    /// See [`Book::set_aside_in_day_end`].
     pub fn set_aside_in_day_end(&mut self, item: DayEndItem) {
         self.book.set_aside_in_day_end(item);
     }
 
-    /// As [`Book::split_loans`].
+    /// See [`Book::split_loans`].
     pub fn split_loans(&mut self, moving: &Slots, side: Side) {
         self.book.split_loans(moving, side);
     }
 
-    /// Fixes the moment of a checkpoint: its header, and the first of its pages. `segment` holds the last applied
-    /// entry.
+    /// Starts a checkpoint of the current state and returns its header and first pages. `segment` contains
+    /// the last applied entry.
     pub fn freeze(&mut self, segment: SegmentNumber) -> (CheckpointHeader, Vec<TablePage>) {
         let frozen = self.book.freeze();
         let header = CheckpointHeader {
@@ -377,13 +381,13 @@ impl Shard {
         (header, frozen.pages)
     }
 
-    /// About `pages_max` more pages of the last freeze; `None` when all were handed out.
+    /// Returns about `pages_max` more pages of the last freeze, or `None` once all have been returned.
     pub fn take_frozen(&mut self, pages_max: usize) -> Option<Vec<TablePage>> {
         self.book.has_frozen().then(|| self.book.take_frozen(pages_max))
     }
 }
 
-/// The ids of the accounts that a chunk touches, in the order of its opening balances.
+/// Returns the ids of the accounts that a chunk touches, in the order of its opening balances.
 pub fn touched_ids(chunk: &Chunk) -> Vec<AccountId> {
     let mut ids = Vec::with_capacity(chunk.touches.len());
     for (record, slots) in chunk.records.iter().zip(&chunk.slots) {

@@ -1,19 +1,21 @@
-//! Commands that failed an assertion while they were applied: listed here, and passed over ever after.
+//! The list of commands that failed an assertion while being applied, and that are skipped from then on.
 //!
-//! A plan refuses what cannot be done, so no command should ever fail. Should one fail all the same, it stands in the log, and every replay
-//! would fail at it again: the books could never be opened. So it is passed over as a whole, and nothing of it is done. It is listed first,
-//! durably, in a file beside the log, which goes wherever the folder goes. Of a day-end only the loan, deposit or claim is set aside at which
-//! it failed (see [`DayEndItem`]); everything else of that day is done.
+//! Planning rejects anything that cannot be done, so no command should ever fail. If one does, it is already
+//! in the log and would fail again on every replay, so the ledger could never be opened. It is therefore
+//! skipped entirely, with no effect. It is first recorded durably in a file next to the log, which moves with
+//! the directory. For a day-end, only the failing loan, deposit or receivable is quarantined (see
+//! [`DayEndItem`]), and the rest of that day is processed.
 //!
 //! ```text
 //! fen passed over, format 1
 //! entry 8 of write_off, whole, 3f0c...e1: a loan's postings balance
 //! entry 9 of day_end, loan 3 named 12, 77ab...02: interest on bounded principal is bounded
 //! ```
-//! **Invariants.** The list only grows. An entry is applied in the same way on each replay, whichever release replays it. Where the same bytes
-//! come again from a client, they are refused before they reach the log, by the release that listed them.
+//! **Invariants.** The list is append-only. An entry is applied identically on every replay, by every
+//! release. If a client resends the same bytes, the release that listed them rejects them before they reach
+//! the log.
 //!
-//! Who finds out that a command fails is `recovery.rs`.
+//! Failing commands are detected in `recovery.rs`.
 
 use crate::body::Body;
 use crate::error::{LedgerResult, LedgerError, error_message};
@@ -32,36 +34,38 @@ use std::sync::{Arc, Mutex, PoisonError};
 const NAME: &str = "PASSED_OVER";
 const TEMP_NAME: &str = "PASSED_OVER.new";
 const HEADER: &str = "fen passed over, format 1";
-/// What a day-end is called.
+/// The operation name of a day-end.
 const DAY_END: &str = "day_end";
-/// The longest reason that is kept.
+/// Maximum length of a stored reason.
 const REASON_BYTES_MAX: usize = 400;
-/// The longest list that is read.
+/// Maximum size of the list that is read.
 const LIST_BYTES_MAX: u64 = 16 << 20;
 
-/// A command of the log that failed an assertion.
+/// A logged command that failed an assertion.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SkippedCommand {
-    /// Its place in the log, counted from 1.
+    /// Its 1-based index in the log.
     pub entry: u64,
-    /// What was asked for, as in JSON: `write_off`.
+    /// The operation name as used in JSON, such as `write_off`.
     pub op: String,
-    /// The rule that was broken.
+    /// The message of the failed assertion.
     pub reason: String,
-    /// Of a day-end, what alone was set aside, and its client's id; of anything else, nothing of the command was done.
+    /// For a day-end, the one quarantined item and its client id. For any other command, `None`: the whole
+    /// command was skipped.
     pub set_aside: Option<(DayEndItem, u128)>,
-    /// SHA-256 of its kind and bytes.
+    /// The SHA-256 of the command's kind and bytes.
     pub(crate) digest: [u8; 32],
 }
 
 impl SkippedCommand {
-    /// A command that may fail.
+    /// Creates an entry for a command before it is known to fail.
     pub(crate) fn new(entry: u64, command: &Command<'_>) -> Self {
         let (op, digest) = (op(command).to_owned(), digest(command));
         Self { entry, op, reason: String::new(), set_aside: None, digest }
     }
 
-    /// The same once it has failed, with the words of the assertion, and what a day-end was at.
+    /// Completes the entry after a failure, with the assertion message and the item that a day-end was
+    /// processing.
     pub(crate) fn with_failure(self, reason: &str, item: Option<(DayEndItem, u128)>) -> Self {
         let reason: String = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
         let end = reason.floor_char_boundary(REASON_BYTES_MAX.min(reason.len()));
@@ -69,7 +73,8 @@ impl SkippedCommand {
         Self { reason: reason[..end].trim().to_owned(), set_aside: quarantined, ..self }
     }
 
-    /// Whether the books can go on without it: a day-end only where it is known what it failed at.
+    /// Returns whether the ledger can continue without the command. For a day-end, the failing item must be
+    /// known.
     pub(crate) fn can_be_skipped(&self) -> bool {
         self.set_aside.is_some() || self.op != DAY_END
     }
@@ -103,17 +108,17 @@ impl SkippedCommand {
     }
 }
 
-/// The list of one ledger. Clones are one.
+/// One ledger's list. Clones share the same state.
 #[derive(Clone)]
 pub(crate) struct SkippedList {
     disk: Arc<dyn Disk>,
     listed: Arc<Mutex<Vec<SkippedCommand>>>,
-    /// Whether anything is listed: that is all that a sound ledger ever asks.
+    /// Whether the list has any entries. A healthy ledger only ever checks this flag.
     has_any: Arc<AtomicBool>,
 }
 
 impl SkippedList {
-    /// Reads the list; there is none where nothing ever failed.
+    /// Loads the list. The file does not exist if nothing has ever failed.
     pub(crate) fn open(disk: &Arc<dyn Disk>) -> LedgerResult<Self> {
         let listed = read(disk.as_ref())?;
         Ok(Self {
@@ -123,12 +128,12 @@ impl SkippedList {
         })
     }
 
-    /// All that are listed, in order of the log.
+    /// Returns all entries in log order.
     pub(crate) fn all(&self) -> Vec<SkippedCommand> {
         self.listed.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// What is listed of an entry: of a day-end there may be several things.
+    /// Returns the entries for a log index. A day-end may have several.
     pub(crate) fn for_entry(&self, entry: u64) -> Vec<SkippedCommand> {
         if !self.has_any.load(Ordering::Acquire) {
             return Vec::new();
@@ -136,7 +141,7 @@ impl SkippedList {
         self.all().into_iter().filter(|listed| listed.entry == entry).collect()
     }
 
-    /// The reason for which a command that comes again is not taken.
+    /// Returns the error with which a resent failing command is rejected.
     pub(crate) fn rejection(&self, body: &Body) -> Option<LedgerError> {
         if !self.has_any.load(Ordering::Acquire) {
             return None;
@@ -147,7 +152,7 @@ impl SkippedList {
         Some(failure_error(&known))
     }
 
-    /// Lists a command, durably.
+    /// Durably adds a command to the list.
     pub(crate) fn add(&self, command: SkippedCommand) -> LedgerResult<()> {
         let SkippedCommand { entry, op, reason, .. } = &command;
         let mut listed = self.listed.lock().unwrap_or_else(PoisonError::into_inner);
@@ -165,7 +170,7 @@ impl SkippedList {
     }
 }
 
-/// What its sender hears.
+/// Builds the error returned to the command's sender.
 pub(crate) fn failure_error(listed: &SkippedCommand) -> LedgerError {
     let SkippedCommand { entry, op, reason, .. } = listed;
     LedgerError::Unreadable(Arc::from(format!(
@@ -211,7 +216,7 @@ fn digest(command: &Command<'_>) -> [u8; 32] {
     Sha256::new().chain_update(kind.to_le_bytes()).chain_update(body).finalize().into()
 }
 
-/// What a command is called in JSON: of several orders, the first.
+/// Returns a command's operation name as used in JSON. For a command with several events, uses the first.
 pub fn op(command: &Command<'_>) -> &'static str {
     match command {
         Command::CreateAccounts(_) | Command::OpenAccounts(_) => "create_accounts",

@@ -1,15 +1,16 @@
-//! Statements: an account's entries in a period, page by page, with the balance after each, and what the account had
-//! when the period began and when it ended.
+//! Account statements: the paginated entries of a period, with the balance after each entry and the opening
+//! and closing balances.
 //!
-//! The book's thread tells what is still in memory (`near`); the caller's own thread reads the rest from the journal
-//! (`finish`), beginning at the record where the page begins. Periods are turned into record numbers first: the
-//! stamp at which a business date ended is replicated state, and the journal never changes, so a closing balance
-//! read again years later is the same.
+//! The book's thread supplies the entries that are still in memory (`near`). The caller's thread reads the
+//! rest from the journal (`finish`), starting at the page's first record. Periods are first converted to
+//! record numbers. The timestamp at which a business date ended is replicated state and the journal is
+//! immutable, so a closing balance is the same when read years later.
 //!
-//! **Invariants.** A page costs what it tells, and at most one segment for each of the two balances. A damaged piece
-//! is named in [`Statement::faults`], and what lies behind it is told all the same.
+//! **Invariants.** The cost of a page is proportional to its lines, plus at most one segment for each of the
+//! two balances. Corrupt parts of history are reported in [`Statement::faults`], and the entries after them
+//! are still returned.
 //!
-//! Limits: [`LINES_MAX`] lines a page. Tested in `ledger/tests/history`.
+//! Limits: [`LINES_MAX`] lines per page. Tested in `ledger/tests/history`.
 
 mod by_value;
 
@@ -26,70 +27,70 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// The most lines of a page.
+/// The maximum number of lines per page.
 pub const LINES_MAX: u32 = 8_189;
 
-/// Which entries belong into a statement.
+/// Selects the entries of a statement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Period {
-    /// All.
+    /// All entries.
     #[default]
     All,
-    /// By stamp, both inclusive; zero is no bound.
+    /// Entries between two timestamps, inclusive. Zero means unbounded.
     Stamps {
-        /// The first.
+        /// The lower bound.
         min: Timestamp,
-        /// The last.
+        /// The upper bound.
         max: Timestamp,
     },
-    /// Those booked on these business dates, both inclusive.
+    /// Entries booked between two business dates, inclusive.
     Booked {
-        /// The first.
+        /// The first date.
         first: BusinessDate,
-        /// The last.
+        /// The last date.
         last: BusinessDate,
     },
-    /// Those that count from one of these days, whenever they were booked; the balances are by the same dates.
+    /// Entries with a value date in this range, regardless of booking date. Balances are also by value date.
     Valued {
-        /// The first.
+        /// The first date.
         first: BusinessDate,
-        /// The last.
+        /// The last date.
         last: BusinessDate,
     },
 }
 
-/// What is asked for.
+/// A request for a page of a statement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct StatementQuery {
-    /// Whose.
+    /// The account.
     pub account_id: AccountId,
-    /// Which entries.
+    /// The entries to include.
     pub period: Period,
-    /// In which order.
+    /// The sort order.
     pub direction: Direction,
-    /// Where the last page ended.
+    /// The cursor from the previous page.
     pub after: Option<Cursor>,
-    /// At most so many lines, and at most [`LINES_MAX`].
+    /// The maximum number of lines, capped at [`LINES_MAX`].
     pub limit: u32,
 }
 
 /// A line of a statement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct StatementLine {
-    /// The transfer's place in the journal.
+    /// The transfer's record number in the journal.
     pub number: RecordNumber,
     /// The transfer.
     pub transfer: Transfer,
     /// The business date on which it was booked.
     pub booked_on: BusinessDate,
-    /// The day from which it counts.
+    /// The value date.
     pub value_on: BusinessDate,
-    /// What the account had after it.
+    /// The account's balances after the transfer.
     pub balances: Balances,
 }
 
 impl Cursor {
-    /// Behind a line of a statement.
+    /// Returns the cursor that points after a statement line.
     pub fn behind(account_id: AccountId, direction: Direction, line: &StatementLine) -> Self {
         Self { account_id, direction, number: line.number, timestamp: line.transfer.timestamp }
     }
@@ -98,43 +99,43 @@ impl Cursor {
 /// A page of a statement.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Statement {
-    /// The account as it is now.
+    /// The account's current state.
     pub account: Account,
-    /// What it had before the period; `None` where a piece of history that tells is damaged.
+    /// The balances before the period; `None` if the history needed for them is corrupt.
     pub opening: Option<Balances>,
-    /// What it had at the end of the period; `None` as above.
+    /// The balances at the end of the period; `None` if the history needed for them is corrupt.
     pub closing: Option<Balances>,
-    /// The page.
+    /// The lines of this page.
     pub lines: Vec<StatementLine>,
-    /// Where the next page begins; none at the end.
+    /// The cursor of the next page; `None` on the last page.
     pub next: Option<Cursor>,
-    /// Each piece of history that could not be read, in words; lines may be missing for it.
+    /// A message for each part of history that could not be read. Lines may be missing as a result.
     pub faults: Vec<Arc<str>>,
 }
 
 /// One end of a period.
 #[derive(Clone, Copy)]
 pub(crate) enum Bound {
-    /// This record.
+    /// A specific record.
     Number(RecordNumber),
-    /// The first sealed record with this stamp or a later one.
+    /// The first sealed record at or after this timestamp.
     Timestamp(Timestamp),
 }
 
-/// What the book tells of a statement.
+/// The part of a statement that is read from the book.
 struct TailStatement {
     account: Account,
     slot: AccountSlot,
     newest_sealed: Option<u32>,
     tail_start: RecordNumber,
     bounds: [Bound; 2],
-    /// What the account had after its last sealed entry.
+    /// The account's balances after its last sealed entry.
     closing_sealed: Option<Balances>,
-    /// What the account had at each bound, where the records of the tail tell.
+    /// The account's balances at each bound, if the tail determines them.
     bound_balances: [Option<Balances>; 2],
     tail: Vec<Entry>,
     days: BankDays,
-    /// From which day a transfer counts, where that was said.
+    /// Explicitly set value dates, by transfer.
     value_dates: BTreeMap<TransferId, BusinessDate>,
 }
 
@@ -154,7 +155,7 @@ fn day(date: BusinessDate) -> Day {
     Day::from_number(date.get()).unwrap_or(Day::MAX)
 }
 
-/// The stamps of a period: the first of it, and the first behind it; `None` for no end.
+/// Returns a period's first timestamp and its exclusive end, which is `None` if the period is open-ended.
 pub(crate) fn timestamps(period: &Period, book: &Book) -> (Timestamp, Option<Timestamp>) {
     let days = book.loans().days();
     let close = |day: Day| days.close_of(day, book.clock()).map(after);
@@ -166,7 +167,7 @@ pub(crate) fn timestamps(period: &Period, book: &Book) -> (Timestamp, Option<Tim
     }
 }
 
-/// The first stamp of a day; the largest of all for a day to come.
+/// Returns the first timestamp of a day, or the maximum timestamp for a future day.
 fn day_start(first: BusinessDate, close: &impl Fn(Day) -> Option<Timestamp>) -> Timestamp {
     match day(first).plus_days(-1) {
         Some(before) => close(before).unwrap_or(Timestamp::MAX),
@@ -175,20 +176,20 @@ fn day_start(first: BusinessDate, close: &impl Fn(Day) -> Option<Timestamp>) -> 
 }
 
 impl StatementQuery {
-    /// All lines of both sides.
+    /// Returns a filter for all debit and credit lines.
     fn filter(&self) -> AccountFilter {
         AccountFilter {
             account_id: self.account_id,
             debits: true,
             credits: true,
             reversed: self.direction.is_reversed(),
-            // One more than asked for tells whether there is a next page.
+            // One extra line reveals whether there is a next page.
             limit: self.limit.min(LINES_MAX) + 1,
             ..AccountFilter::default()
         }
     }
 
-    /// What of a period's records lies behind the cursor.
+    /// Returns the part of a period's records that comes after the cursor.
     fn after_cursor(&self, numbers: Range<RecordNumber>) -> Range<RecordNumber> {
         match (self.after, self.direction) {
             (None, _) => numbers,
@@ -201,10 +202,10 @@ impl StatementQuery {
     }
 }
 
-/// What the book tells; `None` for an unknown account.
+/// Reads the in-memory part of a statement. Returns `None` for an unknown account.
 ///
 /// # Errors
-/// [`crate::Fault::Cursor`], where the cursor is not of this statement.
+/// Returns [`crate::Fault::Cursor`] if the cursor does not belong to this statement.
 fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<TailStatement>> {
     let Some(slot) = book.accounts().slot_of(request.account_id) else { return Ok(None) };
     let Some(account) = book.account(request.account_id) else { return Ok(None) };
@@ -250,10 +251,11 @@ fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<TailS
     }))
 }
 
-/// A page of an account's statement; `None` for an unknown account.
+/// Returns a page of an account's statement, or `None` for an unknown account.
 ///
 /// # Errors
-/// [`crate::Fault::Stopped`]; [`crate::Fault::Cursor`], where the cursor is not of this statement.
+/// Returns [`crate::Fault::Stopped`] if the ledger has stopped, or [`crate::Fault::Cursor`] if the cursor
+/// does not belong to this statement.
 pub fn statement(history: &impl Past, request: &StatementQuery) -> LedgerResult<Option<Statement>> {
     if let Period::Valued { first, last } = request.period {
         return by_value::by_value(history, request, (first, last));
@@ -263,10 +265,11 @@ pub fn statement(history: &impl Past, request: &StatementQuery) -> LedgerResult<
     tail_part.map(|tail_part| finish(history.journal(), tail_part, request)).transpose()
 }
 
-/// The statement: what the book told, joined with what the journal has. A ledger in memory has no journal.
+/// Completes the statement by joining the in-memory part with the journal. An in-memory ledger has no
+/// journal.
 ///
 /// # Errors
-/// [`crate::Fault::Cursor`] as above.
+/// Returns [`crate::Fault::Cursor`] if the cursor does not belong to this statement.
 fn finish(journal: Option<&Journal>, tail_part: TailStatement, request: &StatementQuery) -> LedgerResult<Statement> {
     let (days, value_dates) = (tail_part.days, tail_part.value_dates);
     let mut page = Page { limit: request.limit.min(LINES_MAX), days, value_dates, lines: Vec::new() };
@@ -279,7 +282,7 @@ fn finish(journal: Option<&Journal>, tail_part: TailStatement, request: &Stateme
             if let Some(cursor) = sealed_cursor {
                 match journal.record(cursor.number) {
                     Ok(record) => cursor.check_record(Some(&record))?,
-                    // The cursor is taken at its word, and what lies behind the damage is told.
+                    // Trust the cursor, and return the entries beyond the corruption.
                     Err(error) => errors.push(error_message(&error)),
                 }
             }
@@ -292,7 +295,8 @@ fn finish(journal: Option<&Journal>, tail_part: TailStatement, request: &Stateme
                     let before = |number: RecordNumber| {
                         journal.balances_before(tail_part.slot, tail_part.newest_sealed, number.min(tail_part.tail_start))
                     };
-                    // Where a damaged piece hides the bound, they are known if the piece has no entry of the account.
+                    // If corruption hides the bound, the balances are still known provided that the corrupt
+                    // range has no entry of the account.
                     let first = before(numbers.start);
                     let last = if numbers.is_empty() { first.clone() } else { before(numbers.end) };
                     match (first, last) {
@@ -336,7 +340,7 @@ struct Page {
 }
 
 impl Page {
-    /// One line more than the page has tells that there is a next one.
+    /// Returns whether the page has one line more than its limit, which means that there is a next page.
     fn is_full(&self) -> bool {
         self.lines.len() > usize::try_from(self.limit).unwrap_or(usize::MAX)
     }
@@ -377,7 +381,7 @@ impl Page {
         }
     }
 
-    /// Ends the page: where the next one begins, if there is one.
+    /// Finishes the page and returns the cursor of the next one, if any.
     fn end(&mut self, request: &StatementQuery) -> Option<Cursor> {
         if !self.is_full() {
             return None;

@@ -1,7 +1,8 @@
-//! Why a ledger stopped: every caller that meets a stopped ledger hears the reason, the one that caused it included.
+//! Records why a ledger stopped. Every caller of a stopped ledger receives the reason, including the one that
+//! caused the stop.
 //!
-//! A thread that panics drops the replies that callers wait for before anybody can say why. So who asks waits a moment for the
-//! reason, which [`spawn`] records as soon as the thread is unwound.
+//! A panicking thread drops the reply channels that callers are waiting on before the reason is recorded.
+//! Callers therefore wait briefly for the reason, which [`spawn`] records as soon as the thread has unwound.
 
 use crate::error::{LedgerResult, LedgerError, error_message};
 use std::any::Any;
@@ -10,22 +11,22 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// How long the reason may take to come.
+/// The maximum time to wait for the reason.
 const REASON_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The reason, once there is one. Clones are one.
+/// The stop reason, once there is one. Clones share the same state.
 #[derive(Clone, Default)]
 pub(crate) struct StopReason(Arc<(Mutex<Option<LedgerError>>, Condvar)>);
 
 impl StopReason {
-    /// Records the reason; the first one stays.
+    /// Records the reason unless one is already recorded.
     pub(crate) fn record(&self, error: LedgerError) {
         let (reason, changed) = &*self.0;
         reason.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);
         changed.notify_all();
     }
 
-    /// What a caller hears whose command or question got no answer.
+    /// Returns the error for a caller whose command or query received no reply.
     pub(crate) fn error(&self) -> LedgerError {
         let (reason, changed) = &*self.0;
         let reason = reason.lock().unwrap_or_else(PoisonError::into_inner);
@@ -37,7 +38,7 @@ impl StopReason {
     }
 }
 
-/// Starts a thread of the ledger; if it panics, its words are the reason of the stop.
+/// Starts a ledger thread. If it panics, the panic message becomes the stop reason.
 pub(crate) fn spawn(name: &str, stop: &StopReason, run: impl FnOnce() + Send + 'static) -> LedgerResult<JoinHandle<()>> {
     let stop = stop.clone();
     let guarded_run = move || {
@@ -52,14 +53,14 @@ pub(crate) fn spawn(name: &str, stop: &StopReason, run: impl FnOnce() + Send + '
     thread.map_err(|error| LedgerError::Open(error_message(&error)))
 }
 
-/// Runs what somebody else has written: its panic is an error like any other.
+/// Runs caller-supplied code and converts a panic into an error.
 pub(crate) fn catch_panic<T>(query: impl FnOnce() -> T) -> LedgerResult<T> {
     catch_unwind(AssertUnwindSafe(query)).map_err(|panic| {
         LedgerError::Unreadable(Arc::from(format!("the question itself has panicked: {}", panic_message(&*panic))))
     })
 }
 
-/// The words of a panic.
+/// Returns the message of a panic.
 pub(crate) fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<&str>().copied();
     text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("no words were left")

@@ -1,4 +1,4 @@
-//! Answers that are on their way: waited for by a thread, or awaited on any runtime.
+//! Pending replies, which a thread can block on or any runtime can await.
 
 use crate::error::LedgerResult;
 use crate::stop::StopReason;
@@ -8,7 +8,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Instant;
 
-/// An answer that is on its way; see [`Ledger::submit`](crate::Ledger::submit). Wait for it, or `.await` it.
+/// A pending reply; see [`Ledger::submit`](crate::Ledger::submit). Block on it or `.await` it.
 #[must_use = "the answer says what became of the command"]
 pub struct Ticket {
     pub(crate) receiver: oneshot::Receiver<LedgerResult<Reply>>,
@@ -16,18 +16,19 @@ pub struct Ticket {
 }
 
 impl Ticket {
-    /// Waits for the answer.
+    /// Blocks until the reply arrives.
     ///
     /// # Errors
-    /// Any [`Fault`](crate::Fault).
+    /// May return any [`Fault`](crate::Fault).
     pub fn wait(self) -> LedgerResult<Reply> {
         self.receiver.recv().map_err(|_| self.stop.error())?
     }
 
-    /// The answer, if it comes until `deadline`. It comes once: do not ask again after it.
+    /// Returns the reply if it arrives by `deadline`. The reply is delivered only once, so do not call this
+    /// again afterwards.
     ///
     /// # Errors
-    /// Any [`Fault`](crate::Fault).
+    /// May return any [`Fault`](crate::Fault).
     pub fn wait_until(&self, deadline: Instant) -> LedgerResult<Option<Reply>> {
         match self.receiver.recv_deadline(deadline) {
             Ok(result) => result.map(Some),
@@ -46,7 +47,7 @@ impl IntoFuture for Ticket {
     }
 }
 
-/// An answer as a future; it needs no runtime of a certain kind.
+/// A future for a reply. It works on any async runtime.
 #[must_use = "futures do nothing unless they are awaited"]
 pub struct Coming<T> {
     pub(crate) receiver: oneshot::AsyncReceiver<LedgerResult<T>>,

@@ -1,9 +1,9 @@
-//! Sums of money over many accounts.
+//! Sums of amounts over many accounts.
 
 use fen_book::{Account, Amount};
 use std::fmt;
 
-/// A sum over all accounts of a ledger, which can pass 2^128 although no account does.
+/// A sum over all accounts of a ledger, which can exceed 2^128 even though no single account does.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]
 pub struct Total {
     high: u128,
@@ -24,7 +24,7 @@ impl Total {
         self.add(Amount::new(other.low));
     }
 
-    /// Takes a sum off that is part of this one; `false`, and nothing is done, where it is more.
+    /// Subtracts a sum that is part of this one. Returns `false` and changes nothing if it is larger.
     pub fn exclude(&mut self, part: Self) -> bool {
         let (low, borrows) = self.low.overflowing_sub(part.low);
         let high = self.high.checked_sub(part.high).and_then(|high| high.checked_sub(u128::from(borrows)));
@@ -33,14 +33,14 @@ impl Total {
         true
     }
 
-    /// The sum, or `None` where it passes 128 bits.
+    /// Returns the sum, or `None` if it exceeds 128 bits.
     pub fn get(self) -> Option<u128> {
         (self.high == 0).then_some(self.low)
     }
 }
 
 impl fmt::Display for Total {
-    /// Decimal digits, of any length.
+    /// Formats the sum as a decimal number of any length.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut limbs = [self.high >> 64, self.high & LIMB, self.low >> 64, self.low & LIMB];
         let mut digits = Vec::new();
@@ -61,7 +61,7 @@ impl fmt::Display for Total {
 impl std::str::FromStr for Total {
     type Err = &'static str;
 
-    /// Decimal digits, as they are shown.
+    /// Parses decimal digits, as written by `Display`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const TOO_LARGE: &str = "more than 256 bits";
         if text.is_empty() || !text.bytes().all(|digit| digit.is_ascii_digit()) {
@@ -69,7 +69,7 @@ impl std::str::FromStr for Total {
         }
         let mut total = Self::default();
         for digit in text.bytes() {
-            // Ten times so far, and the digit, on 64-bit limbs.
+            // Multiply by ten and add the digit, on 64-bit limbs.
             let mut carry = u128::from(digit - b'0');
             let mut limbs = [total.low & LIMB, total.low >> 64, total.high & LIMB, total.high >> 64];
             for limb in &mut limbs {
@@ -91,20 +91,20 @@ const LIMB: u128 = 0xffff_ffff_ffff_ffff;
 /// The trial balance of one ledger.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct LedgerTotals {
-    /// How many accounts it has.
+    /// Number of accounts.
     pub accounts: u64,
-    /// All posted debits.
+    /// The total of posted debits.
     pub debits_posted: Total,
-    /// All posted credits.
+    /// The total of posted credits.
     pub credits_posted: Total,
-    /// All reserved debits.
+    /// The total of pending debits.
     pub debits_pending: Total,
-    /// All reserved credits.
+    /// The total of pending credits.
     pub credits_pending: Total,
 }
 
 impl LedgerTotals {
-    /// Counts an account.
+    /// Adds an account's balances to the totals.
     pub(crate) fn add(&mut self, account: &Account) {
         self.accounts += 1;
         self.debits_posted.add(account.debits_posted);

@@ -1,14 +1,15 @@
-//! Turnover: how much was booked and reserved, and how often, by ledger and code; over a period or day by day, of the
-//! whole ledger or of one account.
+//! Turnover: the amount and number of postings and reservations by ledger and code, for a period or per day,
+//! for the entire ledger or one account.
 //!
-//! Of the whole ledger it costs a line of each segment's directory and the blocks at the ends of a day; of one account,
-//! its entries. Posts count under the code of what they post; voids, expiries and burned ids move nothing and are not
-//! counted.
+//! A ledger-wide query reads one line of each segment's directory and the blocks at the day boundaries. A
+//! query for one account reads its entries. A post counts under the code of the transfer that it posts.
+//! Voids, expiries and burned ids move no money and are not counted.
 //!
-//! **Invariants.** What is still in memory comes from the book's thread, what is older from the journal; no record is counted
-//! twice while a chunk is being sealed. A damaged piece is named, and the rest is counted.
+//! **Invariants.** In-memory records are read on the book's thread and older ones from the journal. No record
+//! is counted twice while a chunk is being sealed. Corrupt parts of history are reported, and the rest is
+//! still counted.
 //!
-//! Tested in `ledger/tests/history` against the plain sums of all records.
+//! Tested in `ledger/tests/history` against simple sums over all records.
 
 use crate::cursor::Direction;
 use crate::error::{LedgerResult, dedup_messages, error_message};
@@ -21,63 +22,63 @@ use fen_terms::Day;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// The most days that are told one by one.
+/// Maximum number of days in a per-day report.
 pub const DAYS_MAX: usize = 3_660;
 
-/// How a period is told.
+/// The granularity of the report.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Split {
-    /// As one.
+    /// One total for the entire period.
     #[default]
     Whole,
-    /// Day by day, those without a transfer left out; the last [`DAYS_MAX`] days at most.
+    /// One total per day, omitting days without transfers and limited to the last [`DAYS_MAX`] days.
     Days,
 }
 
-/// What is asked for. `None` is no test.
+/// A turnover query. A field that is `None` does not filter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct TurnoverQuery {
-    /// The entries of one account.
+    /// Restricts the query to the entries of one account.
     pub account_id: Option<AccountId>,
-    /// Currency or asset.
+    /// The currency or asset.
     pub ledger: Option<u32>,
     /// The transfers' code.
     pub code: Option<u16>,
-    /// Which transfers; value dates are not asked for here, they count as [`Period::Booked`].
+    /// The period. Value dates are not supported here and are treated as [`Period::Booked`].
     pub period: Period,
-    /// Whether every business date is told by itself.
+    /// Whether each business date is reported separately.
     pub split: Split,
 }
 
-/// The transfers of one ledger and code, on one day if days are asked for.
+/// The turnover of one ledger and code, for one day if the report is per day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Turnover {
-    /// The business date on which they were booked.
+    /// The business date on which the transfers were booked.
     pub date: Option<BusinessDate>,
-    /// Currency or asset.
+    /// The currency or asset.
     pub ledger: u32,
     /// The transfers' code.
     pub code: u16,
-    /// How many booked something.
+    /// Number of transfers that posted an amount.
     pub posted_count: u64,
-    /// What they booked.
+    /// The total posted.
     pub posted: Total,
-    /// How many reserved something.
+    /// Number of transfers that reserved an amount.
     pub reserved_count: u64,
-    /// What they reserved.
+    /// The total reserved.
     pub reserved: Total,
 }
 
-/// The answer.
+/// The result of a turnover query.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Turnovers {
-    /// By rising day, ledger and code.
+    /// The lines, sorted by day, ledger and code.
     pub lines: Vec<Turnover>,
-    /// Each piece of history that could not be read, in words.
+    /// A message for each part of history that could not be read.
     pub faults: Vec<Arc<str>>,
 }
 
-/// A stretch of stamps that is told as one: its day, its first stamp, the first stamp behind it.
+/// A timestamp interval that is reported as one unit: its date, its first timestamp and its exclusive end.
 #[derive(Clone, Copy)]
 struct Interval {
     date: Option<BusinessDate>,
@@ -85,7 +86,7 @@ struct Interval {
     end: Timestamp,
 }
 
-/// Sums being made.
+/// The accumulator of a turnover query.
 struct Tally {
     query: TurnoverQuery,
     intervals: Vec<Interval>,
@@ -121,7 +122,7 @@ fn intervals(book: &Book, query: &TurnoverQuery) -> Vec<Interval> {
     intervals
 }
 
-/// The period by the days of booking.
+/// Converts a period of value dates to the same period of booking dates.
 fn by_booking_date(period: &Period) -> Period {
     match *period {
         Period::Valued { first, last } => Period::Booked { first, last },
@@ -129,7 +130,7 @@ fn by_booking_date(period: &Period) -> Period {
     }
 }
 
-/// No record bears an earlier stamp: every transfer is later than its accounts.
+/// Returns a lower bound on all record timestamps: every transfer is later than its accounts.
 fn earliest_timestamp(book: &Book) -> Timestamp {
     let accounts = book.accounts();
     if accounts.is_empty() { Timestamp::MAX } else { accounts.get(AccountSlot::new(0)).timestamp }
@@ -177,10 +178,10 @@ impl Tally {
     }
 }
 
-/// How much was booked and reserved, by ledger and code.
+/// Returns the amounts posted and reserved, by ledger and code.
 ///
 /// # Errors
-/// [`crate::Fault::Stopped`].
+/// Returns [`crate::Fault::Stopped`] if the ledger has stopped.
 pub fn turnover(history: &impl Past, query: &TurnoverQuery) -> LedgerResult<Turnovers> {
     if let Some(account) = query.account_id {
         return account_turnover(history, account, query);
@@ -194,7 +195,7 @@ pub fn turnover(history: &impl Past, query: &TurnoverQuery) -> LedgerResult<Turn
     let Some(journal) = history.journal() else { return Ok(tally.into_report(Vec::new())) };
     let mut errors = Vec::new();
     for (index, interval) in tally.intervals.clone().into_iter().enumerate() {
-        // A damaged piece at either end is read, to be named.
+        // Include a corrupt block at either end, so that it is reported.
         let [first, end] = [interval.first, interval.end].map(|timestamp| journal.numbers_at_timestamp(timestamp));
         let numbers = first.start.min(tail_start)..end.end.min(tail_start);
         let errors_found = journal.flows(&numbers, |flow| tally.add(index, flow));

@@ -1,4 +1,4 @@
-//! The library as programs call it: typed commands, an async program, and what a program's own mistakes come to.
+//! Tests of the library API: typed commands, async use, and the handling of the caller's own mistakes.
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
 use fen_ledger::agreements::{
@@ -27,7 +27,7 @@ impl Wake for Unpark {
     }
 }
 
-/// The least of all runtimes.
+/// A minimal async executor.
 fn block_on<F: Future>(future: F) -> F::Output {
     let mut future = pin!(future);
     let waker = Arc::new(Unpark(thread::current())).into();

@@ -1,4 +1,4 @@
-//! A ledger in a directory: closed and opened again, with and without a checkpoint, it holds the same books.
+//! An on-disk ledger has the same state after it is closed and reopened, with or without a checkpoint.
 
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
@@ -85,7 +85,7 @@ fn reopened_ledger_has_the_same_state() {
     }
 }
 
-/// Entries that the next opening applies again.
+/// Reopens the ledger and returns the number of replayed log entries.
 fn replayed(directory: &Path, checkpoint_bytes: u64) -> u64 {
     Ledger::open_with(directory, &options(checkpoint_bytes)).unwrap().recovery().replayed_entries
 }
@@ -95,7 +95,7 @@ fn clean_close_leaves_little_to_replay() {
     let directory = tempfile::tempdir().unwrap();
     let ledger = Ledger::open_with(directory.path(), &options(1 << 40)).unwrap();
     ledger.create_accounts(&(1..=ACCOUNTS).map(account).collect::<Vec<_>>()).unwrap();
-    // 2.6 MB of log: no checkpoint is due in either case.
+    // 2.6 MB of log, which triggers no checkpoint in either case.
     fill(&ledger, 1..20_000).unwrap();
     let digest = ledger.digest().unwrap();
     drop(ledger);
@@ -249,7 +249,7 @@ fn open_rejects_locked_or_incompatible_directory() {
     );
 }
 
-/// Cargo builds the examples with the tests.
+/// Cargo builds the examples along with the tests.
 #[test]
 fn examples_run_and_are_idempotent() {
     let programs = std::env::current_exe().unwrap();

@@ -1,4 +1,5 @@
-//! An export has every record of its range once, sealed or in memory, and adds up to the trial balance.
+//! An export contains each record in its range exactly once, whether sealed or in memory, and sums to the
+//! trial balance.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -19,7 +20,8 @@ fn account(id: u128, ledger: u32) -> Account {
     }
 }
 
-/// Every tenth is reserved, of these every second posted in part; every seventh is in dollars.
+/// Generates transfers. Every tenth is pending, and every second of those is partially posted. Every seventh
+/// is in dollars.
 fn transfers(count: u128) -> Vec<Transfer> {
     let events_for = |id: u128| {
         let ledger = if id.is_multiple_of(7) && !id.is_multiple_of(10) { 840 } else { 156 };

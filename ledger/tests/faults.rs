@@ -1,4 +1,4 @@
-//! A ledger on a disk that fills up and rots.
+//! Tests a ledger on a disk that fills up or corrupts data.
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
 use fen_ledger::{
@@ -11,7 +11,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How long a checkpoint may be on its way.
+/// Timeout for a checkpoint to complete.
 const CHECKPOINT_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Enough for several pages of the account table.
@@ -56,10 +56,10 @@ fn generation(disk: &MemoryDisk) -> u64 {
     PageStore::generations(disk, Path::new("checkpoint")).unwrap().last().copied().unwrap_or(0)
 }
 
-/// Posts until a checkpoint has been made, and gives the next free id.
+/// Posts transfers until a checkpoint has been written. Returns the next unused id.
 fn post_until_checkpoint(disk: &MemoryDisk, ledger: &Ledger, mut id: u128) -> u128 {
     let before = generation(disk);
-    // A thread beside writes it, which a busy machine may let wait.
+    // A background thread writes the checkpoint, and may be delayed on a busy machine.
     let deadline = Instant::now() + CHECKPOINT_TIMEOUT;
     while Instant::now() < deadline {
         post(ledger, id..id + 100, 10);
@@ -78,7 +78,8 @@ fn checkpoint_survives_a_full_disk() {
     open_accounts(&ledger);
     post(&ledger, 1..4_000, ACCOUNTS);
     disk.set_capacity(Some(disk.used_bytes()));
-    // The log has room for these, the checkpoint that becomes due has not. Later ones touch few accounts.
+    // The log has space for these transfers, but the checkpoint that they trigger does not. Later transfers
+    // touch few accounts.
     post(&ledger, 4_000..10_000, ACCOUNTS);
     post(&ledger, 10_000..30_000, 10);
     assert_eq!(generation(&disk), 0);
@@ -95,7 +96,7 @@ fn checkpoint_survives_a_full_disk() {
     assert_eq!(ledger.audit().unwrap().faults, Vec::<String>::new());
 }
 
-/// One command of transfers between two accounts; how it ended.
+/// Sends one batch of transfers between two accounts and returns its result.
 fn try_post(ledger: &Ledger, first: u128) -> Result<CreateTransferStatus, LedgerError> {
     let transfer = |id| Transfer {
         id: TransferId::new(id),
@@ -162,7 +163,7 @@ fn a_ledger_closes_on_a_full_disk() {
     assert_eq!(open(&disk).unwrap().digest().unwrap(), digest);
 }
 
-/// Flips a bit of the first account page in the newest checkpoint, or in the one before.
+/// Flips a bit in the first account page of the given checkpoint generation.
 fn corrupt_checkpoint(disk: &MemoryDisk, generation: u64) {
     let shared: Arc<dyn Disk> = Arc::new(disk.clone());
     let mut store = PageStore::open_generation(shared, Path::new("checkpoint"), generation).unwrap();
@@ -181,7 +182,7 @@ fn corrupt_checkpoint_falls_back_to_the_previous_one() {
         next = post_until_checkpoint(&disk, &ledger, next);
     }
     let digest = ledger.digest().unwrap();
-    // Twice: the log must reach back far enough after a restart too.
+    // Restart twice, because the log must still reach back far enough after a restart.
     for seed in 0..2 {
         drop(ledger);
         disk.crash(seed);
@@ -193,7 +194,7 @@ fn corrupt_checkpoint_falls_back_to_the_previous_one() {
     let ledger = open(&disk).unwrap();
     assert!(ledger.recovery().newest_checkpoint_was_damaged);
     assert_eq!(ledger.digest().unwrap(), digest);
-    // The next checkpoint takes the damaged one's place.
+    // The next checkpoint replaces the corrupt one.
     let next = post_until_checkpoint(&disk, &ledger, next);
     post_until_checkpoint(&disk, &ledger, next);
     let digest = ledger.digest().unwrap();

@@ -1,4 +1,5 @@
-//! Logs as release 0.1.0 wrote them: without a version of the rules, and now and then with an entry that nobody can read.
+//! Logs as written by release 0.1.0: without a behaviour version, and occasionally with an entry that cannot
+//! be decoded.
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
 use fen_book::command::kind;
@@ -23,7 +24,7 @@ fn open(disk: &MemoryDisk) -> Ledger {
     Ledger::open_on(&disk, Arc::new(SystemClock), &Options::default()).unwrap()
 }
 
-/// The number by which the log's files know their ledger.
+/// Returns the ledger identity that is stored in the log's files.
 fn identity(disk: &MemoryDisk) -> u64 {
     let file = disk.open(Path::new("FORMAT")).unwrap();
     let mut text = vec![0; usize::try_from(file.size().unwrap()).unwrap()];
@@ -32,7 +33,7 @@ fn identity(disk: &MemoryDisk) -> u64 {
     u64::from_str_radix(text.lines().nth(1).unwrap().strip_prefix("identity ").unwrap(), 16).unwrap()
 }
 
-/// Writes a log of these entries, as the only one of a new ledger.
+/// Creates a new ledger whose log contains only these entries.
 fn write_log(disk: &MemoryDisk, entries: &[(u16, Vec<u8>)]) {
     drop(open(disk));
     let (shared, options): (Arc<dyn Disk>, _) = (Arc::new(disk.clone()), WalOptions::new(identity(disk)));

@@ -1,4 +1,5 @@
-//! A command that fails an assertion: its sender hears so, everybody else goes on, and every later opening passes it over.
+//! When a command fails an assertion, its sender gets an error, other clients continue, and every later
+//! replay skips it.
 
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
@@ -25,7 +26,7 @@ fn open(disk: &MemoryDisk) -> Ledger {
     Ledger::open_on(&disk, Arc::new(SystemClock), &options).unwrap()
 }
 
-/// With the bank and two customers.
+/// Opens a ledger with accounts for the bank and two customers.
 fn open_bank(disk: &MemoryDisk) -> Ledger {
     let ledger = open(disk);
     let account =
@@ -61,7 +62,7 @@ fn failing_command_is_skipped_without_affecting_others() {
     let ledger = open_bank(&disk);
     ledger.create_transfers(&[transfer(1)]).unwrap();
     plant(FAILING_ID);
-    // They are under way together: those behind the one that fails hear what they asked.
+    // All are in flight together. Commands behind the failing one still get their results.
     let tickets = [2, FAILING_ID, 3, 4].map(|id| ledger.submit(Body::Transfers(vec![transfer(id)])).unwrap());
     let [before, failed, after, last] = tickets.map(fen_ledger::Ticket::wait);
     let Err(LedgerError::Unreadable(reason)) = failed else {
@@ -73,7 +74,7 @@ fn failing_command_is_skipped_without_affecting_others() {
     let listed = ledger.passed_over();
     assert_eq!(ops(&listed), ["create_transfers"]);
 
-    // Sent again it does not reach the log, and stops nobody for a moment.
+    // A resent command never reaches the log and causes no interruption.
     assert!(matches!(ledger.create_transfers(&[transfer(FAILING_ID)]), Err(LedgerError::Unreadable(_))));
     assert_eq!(ledger.passed_over(), listed);
     let digest = ledger.digest().unwrap();
@@ -89,7 +90,7 @@ fn unlisted_failure_is_detected_during_replay() {
     const FAILING_ID: u128 = 0xfa11_0002;
     let disk = MemoryDisk::new();
     let ledger = open_bank(&disk);
-    // This release fails at what another one did.
+    // This release fails on a command that another release applied.
     ledger.create_transfers(&[transfer(FAILING_ID)]).unwrap();
     ledger.create_transfers(&[transfer(2)]).unwrap();
     drop(ledger);
@@ -122,7 +123,7 @@ fn checkpoints_continue_after_a_failure_during_one() {
         }
         id
     };
-    // A checkpoint begins with each megabyte: two batches.
+    // A checkpoint starts after each megabyte, which is two batches.
     post(&ledger, 5);
     assert!(ledger.create_transfers(&[transfer(FAILING_ID)]).is_err());
     let count = post(&ledger, 12);
@@ -171,7 +172,7 @@ fn day_end_quarantines_only_the_failing_loan() {
     assert_eq!((closed.outcome.status, closed.business_date), (LoanStatus::Created, date("2026-02-11")));
     let [listed] = &ledger.passed_over()[..] else { panic!("one loan is set aside") };
     assert_eq!((listed.op.as_str(), listed.set_aside.map(|(_, id)| id)), ("day_end", Some(FAILING_ID)));
-    // The others were billed on 1 February.
+    // The other loans were billed on 1 February.
     let digest = ledger.digest().unwrap();
     drop(ledger);
     assert_eq!(open(&disk).digest().unwrap(), digest);

@@ -1,5 +1,5 @@
-//! Digests and proofs of a whole ledger: sealed records and those in memory in one tree, the same after a restart and in
-//! memory, and checked by the crate that knows no ledger.
+//! Digests and proofs of a whole ledger. Sealed and in-memory records form one tree, which is the same after
+//! a restart and for an in-memory ledger. Proofs are verified by the crate that has no ledger dependency.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -34,7 +34,7 @@ fn transfer(id: u128) -> Transfer {
     }
 }
 
-/// Posts transfers of these ids.
+/// Posts transfers with these ids.
 fn post(ledger: &Ledger, ids: std::ops::Range<u128>) {
     let events: Vec<Transfer> = ids.map(transfer).collect();
     for events in events.chunks(8_000) {

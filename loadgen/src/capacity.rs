@@ -1,40 +1,42 @@
-//! The capacity model: what a transfer, an account and a shard take of a node, fitted from measured runs.
+//! The capacity model: the node resources that a transfer, an account and a shard consume, fitted to measured
+//! runs.
 //!
-//! Each run is a report of `fen bench`. Processor time, memory and disk of a replica are fitted by least squares, as so
-//! much in itself and so much for each shard of a node ([`CostLine`]); from runs with one number of shards, or from one run,
-//! the share of shards is nought. What accounts and transfers take is the mean of the runs, and shown with the least and
-//! the most, so that a reader sees what the mean hides.
+//! Each run is a `fen bench` report. A replica's CPU time, memory and disk usage are fitted by least squares
+//! as a fixed cost plus a cost per shard on the node ([`CostLine`]). With a single run, or runs that all have
+//! the same shard count, the per-shard cost is zero. The cost of accounts and transfers is the mean over the
+//! runs, reported with the minimum and maximum to show the spread.
 //!
-//! **Invariants.** Of a cluster on one machine the client's processor time is left out: it is another machine's. A run
-//! in one process has it in. Deliberately absent: what grows faster than its cause. Runs of several sizes show it,
-//! as a spread.
+//! **Invariants.** For a cluster on one machine the client's CPU time is excluded, because in production it
+//! runs on another machine. For a single-process run it is included. Superlinear costs are deliberately not
+//! modelled; they appear as spread between runs of different sizes.
 //!
-//! Tested below by runs whose truth is known.
+//! The tests below use synthetic runs with known costs.
 
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{to_f64, ratio};
 use crate::report::RunReport;
 use serde::Serialize;
 
-/// So much in itself, and so much more for each shard.
+/// A linear cost: a fixed part plus a part per shard.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize)]
 pub struct CostLine {
-    /// With no shard.
+    /// The fixed cost, at zero shards.
     pub base: f64,
-    /// For each.
+    /// The additional cost per shard.
     pub each_shard: f64,
-    /// How far the runs lie from the line, at most, as a share of the mean.
+    /// The largest deviation of a run from the line, as a fraction of the mean.
     pub farthest: f64,
 }
 
 impl CostLine {
-    /// With so many shards.
+    /// Returns the cost at the given number of shards.
     pub fn at(&self, shards: f64) -> f64 {
         self.each_shard.mul_add(shards, self.base)
     }
 
-    /// The line nearest to points of shards and measured values, of those that never fall and never lie below nought: nothing is
-    /// cheaper with more shards, and the noise of small runs must not say so of large ones.
+    /// Fits a line to (shard count, measured value) points, constraining slope and intercept to be
+    /// non-negative. More shards never reduce a cost, and noise in small runs must not predict that for large
+    /// ones.
     fn fit(points: &[(f64, f64)]) -> Self {
         let count = to_f64(points.len() as u64);
         let mean = |coordinate: fn(&(f64, f64)) -> f64| ratio(points.iter().map(coordinate).sum(), count);
@@ -56,14 +58,14 @@ impl CostLine {
     }
 }
 
-/// A figure that does not depend on shards.
+/// A metric that does not depend on the shard count.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize)]
 pub struct Mean {
-    /// Over the runs.
+    /// The mean over all runs.
     pub mean: f64,
-    /// The smallest.
+    /// The minimum.
     pub least: f64,
-    /// The largest.
+    /// The maximum.
     pub most: f64,
 }
 
@@ -76,43 +78,45 @@ impl Mean {
         Self { mean, least: if min.is_finite() { min } else { 0.0 }, most: max }
     }
 
-    /// The same figure with another mean.
+    /// Returns the metric scaled by `factor`.
     #[must_use]
     pub fn scaled(self, factor: f64) -> Self {
         Self { mean: self.mean * factor, least: self.least * factor, most: self.most * factor }
     }
 }
 
-/// What one replica needs. Sizes are bytes, times seconds.
+/// The resource requirements of one replica. Sizes are in bytes and times in seconds.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct Capacity {
-    /// Runs that it was fitted from.
+    /// The number of runs used for the fit.
     pub runs: usize,
-    /// Whether they were of several replicas: then consensus, encryption between nodes and the gateway are in.
+    /// Whether the runs had several replicas, and so include consensus, encryption between nodes and the
+    /// gateway.
     pub is_replicated: bool,
-    /// The shards of the runs, from the fewest to the most.
+    /// The minimum and maximum shard count of the runs.
     pub shards: (u32, u32),
-    /// The accounts of the runs, from the fewest to the most.
+    /// The minimum and maximum account count of the runs.
     pub accounts: (u64, u64),
-    /// Processor time of a transfer.
+    /// CPU time per transfer.
     pub cpu_per_transfer: CostLine,
-    /// Memory of a node under load, without its accounts: program, queues, filters, batches under way.
+    /// A node's memory usage under load, excluding accounts: the program, queues, filters and in-flight
+    /// batches.
     pub memory_of_node: CostLine,
-    /// Disk of a node that does not grow with history: log, directory, checkpoint.
+    /// A node's disk usage that does not grow with history: the log, the cluster directory and the
+    /// checkpoint.
     pub disk_of_node: CostLine,
-    /// Memory of an account.
+    /// Memory per account.
     pub memory_per_account: Mean,
-    /// Disk of a transfer that is kept: journal, id index and lookups.
+    /// Disk usage per retained transfer: the journal, the id index and lookups.
     pub disk_per_transfer: Mean,
-    /// What goes over the wire for a transfer, from the client to and between all replicas; nought where it was not
-    /// measured.
+    /// Network traffic per transfer, from the client and between all replicas. Zero if it was not measured.
     pub network_per_transfer: Mean,
 }
 
-/// Folders of a data directory that are recycled, so do not grow with history.
+/// Subdirectories of a data directory whose space is reused, so that they do not grow with history.
 const RECYCLED_DIRS: [&str; 4] = ["log", "directory", "incoming", "checkpoint"];
 
-/// What a run says of one replica.
+/// The per-replica measurements of one run.
 struct Sample {
     shards: f64,
     cpu_per_transfer: f64,
@@ -147,10 +151,11 @@ impl Sample {
 }
 
 impl Capacity {
-    /// From reports of one scenario and one number of replicas.
+    /// Fits a model to reports of the same scenario and replica count.
     ///
     /// # Errors
-    /// A report is not of a verified release run with transfers, or the runs are of different kinds.
+    /// Returns an error if a report is not from a verified release-build run with transfers, or if the runs
+    /// differ in scenario or replica count.
     pub fn fitted(reports: &[RunReport]) -> LoadResult<Self> {
         let [first, ..] = reports else {
             return Err(LoadError::Parameter("no run is given".to_owned()));
@@ -199,13 +204,14 @@ pub(crate) mod tests {
             near(decreasing.base, 2.0) && near(decreasing.each_shard, 0.0),
             "the mean, however many shards there are"
         );
-        // 1 and 4 lie on a line that begins at -2; the nearest one from nought takes (1 x 1 + 2 x 4) / (1 + 4) = 1.8 a shard.
+        // The line through 1 and 4 has intercept -2. The best fit through the origin has slope (1 x 1 + 2
+        // x 4) / (1 + 4) = 1.8 per shard.
         let steep = CostLine::fit(&[(1.0, 1.0), (2.0, 4.0)]);
         assert!(near(steep.base, 0.0) && near(steep.each_shard, 1.8), "{steep:?}");
     }
 
-    /// A run of three replicas that takes 1 us and a tenth of one for each shard, 100 MB and 10 for each shard, 150
-    /// bytes an account, 50 a transfer.
+    /// Builds a three-replica run that costs 1 us plus 0.1 us per shard, 100 MB plus 10 MB per shard, 150
+    /// bytes per account and 50 bytes per transfer.
     pub(crate) fn run(shards: u32, accounts: u64) -> RunReport {
         let done = 1_000_000u64;
         let cpu = f64::from(shards).mul_add(0.1, 1.0);

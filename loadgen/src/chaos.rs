@@ -1,19 +1,21 @@
-//! Chaos: real processes of a cluster on this machine, killed, stopped and replaced while clients pay, round after
-//! round; after each round every answer is added up again, and all members must have the same books.
+//! Chaos testing: kills, pauses and replaces the real processes of a local cluster while clients make
+//! payments. After each round, all responses are reconciled with the ledger, and all replicas must be
+//! identical.
 //!
-//! A round: the load runs; when some hundred payments are answered, one trouble strikes; when some hundred more are,
-//! the load ends. Then the check ([`crate::check`]): each account of the workload holds exactly what the answers add
-//! up to, so nothing acknowledged is lost and nothing is there twice; and the cluster's own verification finds no
-//! fault, and one digest for each shard. Payments go between shards as well as within them.
+//! In each round the load starts, one fault is injected after a few hundred responses, and the load stops
+//! after a few hundred more. Then the check runs ([`crate::check`]): each workload account must hold exactly
+//! the sum of the acknowledged transfers, so none is lost or duplicated, and the cluster's own verification
+//! must report no errors and a single digest per shard. The workload includes both single-shard and
+//! cross-shard payments.
 //!
-//! **Invariants.** What the rounds do follows from the seed; when exactly it strikes does not, since processes are
-//! real. Every process that is started ends with the run, stopped ones too.
+//! **Invariants.** The seed determines the faults but not their exact timing, because the processes are real.
+//! Every started process ends with the run, including paused ones.
 //!
-//! Where namespaces are permitted, each node is in a network of its own and speaks TLS, ways between them are cut, and
-//! one node has a small disk that fills up ([`sandbox`]); elsewhere these troubles are left out.
+//! If namespaces are permitted, each node has its own network and uses TLS, links between nodes are cut, and
+//! one node has a small disk that gets filled ([`sandbox`]). Otherwise these faults are skipped.
 //!
-//! Limits: three nodes, and of a shard's members never more than one whose disk is gone or rots. Deliberately absent:
-//! lines that lose and reorder, which the simulator has (`cluster/testing/sim`).
+//! Limits: three nodes, and at most one replica of a shard with a lost or corrupt disk. Packet loss and
+//! reordering are deliberately left to the simulator (`cluster/testing/sim`).
 
 pub mod sandbox;
 mod faults;
@@ -35,55 +37,55 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 use faults::{Rng, FaultInjector};
 
-/// Nodes, and copies of each shard.
+/// The number of nodes, which is also the number of replicas per shard.
 const NODES: u16 = 3;
-/// What a cluster may take to answer again, or to come to one place of its log.
+/// Time limit for the cluster to respond again or for its replicas to converge on one log position.
 const TIMEOUT: Duration = Duration::from_mins(1);
-/// Answers before a trouble strikes, and after it is over.
+/// Number of responses to wait for before injecting a fault and again after healing it.
 const RESPONSES_PER_PHASE: u64 = 300;
-/// How often conditions are looked at.
+/// The interval at which conditions are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// What to run.
+/// The configuration of a chaos run.
 #[derive(Clone, Debug)]
 pub struct ChaosConfig {
-    /// Rounds begin for so long.
+    /// The time after which no new round starts.
     pub duration: Duration,
-    /// And no more of them than this.
+    /// The maximum number of rounds.
     pub rounds_max: u64,
-    /// Of the troubles and the payments.
+    /// The seed for faults and payments.
     pub seed: u64,
-    /// How many shards.
+    /// The number of shards.
     pub shards: u32,
-    /// Where the data goes and stays; a temporary directory if there is none.
+    /// The data directory, which is retained. Defaults to a temporary directory.
     pub data: Option<PathBuf>,
-    /// Whether this process is [inside](sandbox::enter).
+    /// Whether this process runs [inside the sandbox](sandbox::enter).
     pub is_sandboxed: bool,
 }
 
-/// One kind of trouble, over all rounds.
+/// Statistics for one kind of fault over all rounds.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct FaultStats {
-    /// How often.
+    /// The number of injections.
     pub count: u64,
-    /// The longest time without any answer in its rounds.
+    /// The longest time without any response in those rounds.
     pub longest_outage: Duration,
 }
 
-/// How it ended.
+/// The result of a chaos run.
 #[derive(Clone, Default, Debug)]
 pub struct ChaosOutcome {
-    /// Rounds that were checked.
+    /// The number of rounds checked.
     pub rounds: u64,
-    /// Transfers acknowledged, all of them found again.
+    /// The number of acknowledged transfers, all of which were verified.
     pub acknowledged: u64,
-    /// By kind.
+    /// Statistics by kind of fault.
     pub fault_stats: BTreeMap<ChaosFault, FaultStats>,
-    /// What was wrong after the last round; nothing where all is right.
+    /// The problems found after the last round. Empty on success.
     pub faults: Vec<String>,
 }
 
-/// Counts answers, and the longest time without one.
+/// Counts responses and tracks the longest gap between them.
 struct OutageMonitor {
     start: Instant,
     last_us: AtomicU64,
@@ -119,11 +121,11 @@ impl ProgressWatch for OutageMonitor {
     }
 }
 
-/// Runs rounds until the time is over, or something is wrong; `tell` hears a line for each. Where something is, all files
-/// stay, but for those on the small disk.
+/// Runs rounds until the time is up or a check fails, passing one line per round to `tell`. After a failure
+/// all files are retained, except those on the small disk.
 ///
 /// # Errors
-/// The place or a process breaks, or the cluster stops answering for good.
+/// Returns an error if the data directory or a process fails, or if the cluster stops responding permanently.
 pub fn run(config: &ChaosConfig, program: &Path, report: &mut dyn FnMut(&str)) -> LoadResult<ChaosOutcome> {
     let mut run_dir = RunDir::open(config.data.as_deref())?;
     let result = runner(config, program, run_dir.path(), report);
@@ -140,7 +142,7 @@ fn runner(
     run_dir: &Path,
     report: &mut dyn FnMut(&str),
 ) -> LoadResult<ChaosOutcome> {
-    // The node at the first place has the small disk.
+    // The first node has the small disk.
     let small_disk_path = run_dir.join("node-1");
     let sandbox = config.is_sandboxed.then(|| Sandbox::new(NODES, &small_disk_path)).transpose()?;
     let port = Layout::free_port(NODES).map_err(|error| LoadError::Process(format!("no port: {error}")))?;
@@ -167,7 +169,7 @@ fn runner(
     let rng = Rng(config.seed);
     let mut runner = ChaosRunner { shards: config.shards, processes, sandbox, expected, next_batch: 0, rng };
     let started = Instant::now();
-    // Every kind once, in an order of the seed, then the next lap.
+    // Inject every kind of fault once, in an order determined by the seed, then repeat.
     let mut remaining_faults: Vec<ChaosFault> = Vec::new();
     while started.elapsed() < config.duration && outcome.rounds < config.rounds_max && outcome.faults.is_empty() {
         if remaining_faults.is_empty() {
@@ -192,21 +194,21 @@ fn runner(
     Ok(outcome)
 }
 
-/// A run between two rounds.
+/// The state of a run between rounds.
 struct ChaosRunner {
     shards: u32,
-    // Before the networks, in which its processes are.
+    // Declared before `sandbox`, so that the processes are dropped before their networks.
     processes: LocalCluster,
     sandbox: Option<Sandbox>,
-    /// What all answers so far add up to.
+    /// The expected balances according to all responses so far.
     expected: Expected,
-    /// The number of the next command.
+    /// The number of the next batch.
     next_batch: u64,
     rng: Rng,
 }
 
 impl ChaosRunner {
-    /// One round: the longest silence.
+    /// Runs one round and returns the longest gap between responses.
     fn round(&mut self, fault_kind: ChaosFault) -> LoadResult<Duration> {
         let cluster = Cluster::connect_local(&self.processes)?;
         let (workload, stop) = (self.expected.workload(), AtomicBool::new(false));
@@ -252,7 +254,8 @@ impl ChaosRunner {
         self.next_batch = load_result.sent.iter().map(|sent| sent.end).max().unwrap_or(self.next_batch);
         Ok(Duration::from_micros(monitor.longest_us.load(Ordering::Relaxed)))
     }
-    /// What is wrong with the books after a round. Rot is found and repaired in its own time.
+    /// Checks the ledger after a round and returns the problems found. Retries after bit rot, which is
+    /// detected and repaired asynchronously.
     fn check_ledger(&self, fault_kind: ChaosFault) -> LoadResult<Vec<String>> {
         let cluster = Cluster::connect_local(&self.processes)?;
         let deadline = Instant::now() + TIMEOUT;

@@ -1,4 +1,4 @@
-//! Charts as inline SVG, drawn from figures alone: no script, no font, nothing from elsewhere.
+//! Self-contained inline SVG charts, with no scripts, fonts or external resources.
 
 use std::fmt::Write as _;
 
@@ -8,20 +8,20 @@ const LEFT: f64 = 80.0;
 const BOTTOM: f64 = 28.0;
 const TOP: f64 = 12.0;
 
-/// A line over equal steps of time.
+/// A time series with a fixed step.
 #[derive(Clone, Debug)]
 pub struct ChartLine<'a> {
-    /// What a screen reader says.
+    /// The title, used as the label for screen readers.
     pub title: &'a str,
-    /// The values' unit.
+    /// The unit of the values.
     pub unit: &'a str,
-    /// One value a step.
+    /// One value per step.
     pub values: &'a [f64],
     /// The length of a step, in seconds.
     pub step: f64,
 }
 
-/// A round figure at or above the largest value: 1, 2 or 5 times a power of ten.
+/// Rounds `largest` up to 1, 2 or 5 times a power of ten.
 fn ceiling(largest: f64) -> f64 {
     if largest <= 0.0 {
         return 1.0;
@@ -31,7 +31,7 @@ fn ceiling(largest: f64) -> f64 {
     steps.iter().map(|step| step * power).find(|step| *step >= largest).unwrap_or(largest)
 }
 
-/// A figure for an axis: `1.5 M`, `200 k`, `0.25`.
+/// Formats an axis label: `1.5 M`, `200 k`, `0.25`.
 pub fn short(value: f64) -> String {
     let trimmed = |value: f64| {
         let text = format!("{value:.2}");
@@ -50,7 +50,7 @@ fn svg_header(title: &str) -> String {
     )
 }
 
-/// Horizontal lines at quarters of `top`, each with its figure.
+/// Draws labelled horizontal grid lines at each quarter of `top`.
 fn grid(svg: &mut String, top: f64, unit: &str) {
     for quarter in [0.0, 0.25, 0.5, 0.75, 1.0] {
         let y = HEIGHT - BOTTOM - quarter * (HEIGHT - BOTTOM - TOP);
@@ -62,7 +62,7 @@ fn grid(svg: &mut String, top: f64, unit: &str) {
     }
 }
 
-/// Draws a line with the area under it.
+/// Draws a line chart with the area below it filled.
 pub fn line(chart: &ChartLine<'_>) -> String {
     let largest = chart.values.iter().copied().fold(0.0, f64::max);
     let top = ceiling(largest);
@@ -93,7 +93,7 @@ pub fn line(chart: &ChartLine<'_>) -> String {
     svg + "</svg>\n"
 }
 
-/// Draws a bar for each name.
+/// Draws a bar chart with one bar per name.
 pub fn bars(title: &str, unit: &str, values: &[(&str, f64)]) -> String {
     let top = ceiling(values.iter().map(|(_, value)| *value).fold(0.0, f64::max));
     let mut svg = svg_header(title);

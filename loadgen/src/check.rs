@@ -1,10 +1,10 @@
-//! The check: what every answer acknowledged is added up again, and the books must hold exactly that.
+//! The correctness check: the ledger must hold exactly the sum of all acknowledged transfers.
 //!
-//! While the clock runs an answer costs one pass over its statuses; only those that are not `created` are kept, with
-//! the batch and the place. Afterwards the batches are made again from their numbers and their acknowledged effects
-//! are added into one array per side, which is compared with every account of the ledger. Then the ledger's own
-//! audit adds up its whole journal, and the count of transfers must be that of the answers: so nothing
-//! acknowledged is lost, and nothing is there twice.
+//! During the timed phase, a response costs one pass over its statuses, and only those other than `created`
+//! are stored, with their batch and index. Afterwards the batches are regenerated from their numbers, and
+//! their acknowledged effects are summed into one array per side and compared with every account in the
+//! ledger. Then the ledger's own audit sums its entire journal, and the transfer count must match the
+//! responses. Together this shows that no acknowledged transfer is lost or duplicated.
 
 use crate::rejections::RejectionCounts;
 use crate::error::LoadResult;
@@ -12,10 +12,10 @@ use crate::target::Target;
 use crate::workload::{GeneratedTransfer, TransferKind, Workload};
 use fen_ledger::{Account, AccountId, Amount};
 
-/// How many faults are put into words.
+/// Maximum number of mismatches reported individually.
 const ERRORS_MAX: usize = 20;
 
-/// The first faults, and how many more there are.
+/// Truncates the list of mismatches and appends the number omitted.
 pub(crate) fn truncate_errors(mut errors: Vec<String>) -> Vec<String> {
     let more = errors.len().saturating_sub(ERRORS_MAX);
     errors.truncate(ERRORS_MAX);
@@ -25,7 +25,7 @@ pub(crate) fn truncate_errors(mut errors: Vec<String>) -> Vec<String> {
     errors
 }
 
-/// What one account must hold.
+/// The expected balances of one account.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 struct Sums {
     debits_pending: u64,
@@ -58,7 +58,7 @@ fn index(number: u64) -> usize {
 }
 
 impl Expected {
-    /// Nothing acknowledged yet.
+    /// Creates the state before any acknowledgement.
     pub fn new(workload: Workload) -> Self {
         Self {
             workload,
@@ -68,18 +68,18 @@ impl Expected {
         }
     }
 
-    /// In books that others use, too: they hold more transfers than these.
+    /// Allows the ledger to be shared with other clients, so that it may hold more transfers than expected.
     #[must_use]
     pub fn in_shared_ledger(self) -> Self {
         Self { is_shared: true, ..self }
     }
 
-    /// Of which answers.
+    /// Returns the workload being checked.
     pub fn workload(&self) -> Workload {
         self.workload
     }
 
-    /// How many transfers the books must hold.
+    /// Returns the number of transfers that the ledger must hold.
     pub fn created(&self) -> u64 {
         self.created
     }
@@ -110,10 +110,11 @@ impl Expected {
         credit.credits_pending = credit.credits_pending + reserved - released;
     }
 
-    /// What of this the books do not hold, and what their own audit finds wrong; nothing where all is right.
+    /// Compares the ledger with the expected sums and runs its audit. Returns the problems found, or nothing
+    /// if all is correct.
     ///
     /// # Errors
-    /// A fault of the ledger or the cluster.
+    /// Returns an error if the ledger or the cluster fails.
     pub fn compare(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut errors = self.check_accounts(target)?;
         let transfer_count = target.audit(&mut errors)?;
@@ -125,10 +126,10 @@ impl Expected {
         Ok(truncate_errors(errors))
     }
 
-    /// The accounts that do not hold what they must.
+    /// Returns a message for each account whose balances differ from the expected ones.
     ///
     /// # Errors
-    /// A fault of the ledger or the cluster.
+    /// Returns an error if the ledger or the cluster fails.
     pub fn check_accounts(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut errors = Vec::new();
         for numbers in self.workload.account_batches() {

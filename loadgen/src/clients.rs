@@ -1,10 +1,10 @@
-//! Client processes: one load, in parts, from several processes of this program.
+//! Splits one load across several client processes of this program.
 //!
-//! Each process is told its part on its standard input, in one line of JSON; it reaches the cluster by itself, sends
-//! every so manieth batch of the same workload, tells now and then how much is done, and last what it was answered.
-//! The process that watches merges the answers, so that the check is one over all of them.
+//! Each process reads its task from standard input as one line of JSON. It connects to the cluster itself,
+//! sends every nth batch of the shared workload, reports progress periodically and finally reports its
+//! results. The supervising process merges the results, so that one check covers them all.
 //!
-//! **Invariants.** No number is sent by two processes. A process ends when its supervisor drops it.
+//! **Invariants.** No batch number is sent by two processes. A process ends when its supervisor drops it.
 
 use crate::rejections::RejectionCounts;
 use crate::drive::{self, DriveResult, LoadConfig, SentBatches};
@@ -23,15 +23,15 @@ use std::process::{Child, Command, Stdio};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-/// How often a process says how much is done.
+/// The interval at which a process reports progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
 
-/// What a client process is to do.
+/// The task of a client process.
 #[derive(Serialize, Deserialize, Debug)]
 pub struct ClientTask {
-    /// Some nodes of the cluster.
+    /// The addresses of some of the cluster's nodes.
     pub addresses: Vec<String>,
-    /// The folder with the client's certificates.
+    /// The directory that holds the client's certificates.
     pub certificates: Option<PathBuf>,
     workload: Workload,
     clients: u32,
@@ -42,7 +42,7 @@ pub struct ClientTask {
     reads: bool,
 }
 
-/// What it was answered.
+/// The results of a client process.
 #[derive(Serialize, Deserialize)]
 struct ClientReport {
     sent: Vec<SentBatches>,
@@ -54,12 +54,12 @@ struct ClientReport {
     reads: TimingSnapshot,
 }
 
-/// A line of a client process.
+/// One line of a client process's output.
 #[derive(Serialize, Deserialize)]
 enum ClientMessage {
-    /// So many more are done.
+    /// This many more events have completed.
     Done(u64),
-    /// That was all.
+    /// The final report.
     All(Box<ClientReport>),
 }
 
@@ -108,10 +108,10 @@ fn client_error(message: &str) -> LoadError {
     LoadError::Process(format!("a client process said {message}"))
 }
 
-/// Drives a load by `count` processes of `program`, each with the load's threads.
+/// Drives a load with `count` processes of `program`, each running the load's number of threads.
 ///
 /// # Errors
-/// The books are in this process, or a client process could not be started, or did not end well.
+/// Returns an error if the ledger is in-process, or if a client process fails to start or to finish.
 pub fn drive(
     program: &Path,
     site: &Deployment,
@@ -153,7 +153,7 @@ pub fn drive(
     Ok(merged)
 }
 
-/// A client process that is killed when its watcher lets go of it.
+/// A client process that is killed on drop.
 struct Process {
     child: Child,
 }
@@ -188,13 +188,13 @@ impl Process {
 
 impl Drop for Process {
     fn drop(&mut self) {
-        // It may have ended by itself; either way it is waited for.
+        // The process may have exited already. Reap it in either case.
         let _killed = self.child.kill();
         let _status = self.child.wait();
     }
 }
 
-/// Says now and then how much is done.
+/// Periodically reports progress on standard output.
 struct ProgressReporter(Mutex<(u64, Instant)>);
 
 impl ProgressWatch for ProgressReporter {
@@ -204,7 +204,7 @@ impl ProgressWatch for ProgressReporter {
         let mut progress = self.0.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
         progress.0 += count;
         if progress.1.elapsed() > PROGRESS_INTERVAL {
-            // Nobody reads any more: then the process is about to be ended.
+            // If the reader is gone, this process is about to be killed.
             let _ignored = write_message(&ClientMessage::Done(progress.0));
             *progress = (0, Instant::now());
         }
@@ -216,10 +216,10 @@ fn write_message(message: &ClientMessage) -> LoadResult<()> {
     writeln!(std::io::stdout(), "{line}").map_err(|error| client_error(&error.to_string()))
 }
 
-/// Plays the part of a client process: reads its errand, carries it out, and says what it was answered.
+/// Runs as a client process: reads the task, executes it and writes the results.
 ///
 /// # Errors
-/// The errand cannot be read, or the cluster does not answer.
+/// Returns an error if the task cannot be read or the cluster does not respond.
 pub fn run_client(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadResult<()> {
     let mut line = String::new();
     std::io::stdin().read_line(&mut line).map_err(|error| client_error(&error.to_string()))?;

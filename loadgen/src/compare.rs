@@ -1,17 +1,17 @@
-//! Two reports side by side: what differed between the runs, and each figure with its ratio.
+//! Compares two reports: lists the parameters that differ, and each metric with its ratio.
 //!
-//! Deliberately absent: a verdict. Two runs on a shared machine differ by some hundredths; a comparison makes
-//! three of each.
+//! There is deliberately no pass or fail result. Two runs on a shared machine differ by a few percent, so a
+//! comparison should use three runs of each.
 
 use crate::error::{LoadError, LoadResult};
 use crate::report::{RunReport, with_separators, rate_unit};
 use std::fmt::Write as _;
 use std::path::Path;
 
-/// Reads a report that `fen bench --json` printed: the last line that is one.
+/// Reads a report printed by `fen bench --json` from the last non-empty line of a file.
 ///
 /// # Errors
-/// [`LoadFault::File`] where there is none.
+/// Returns [`LoadError::File`] if the file contains no report.
 pub fn read(path: &Path) -> LoadResult<RunReport> {
     let fault = |error| LoadError::File { path: path.to_owned(), error };
     let text = std::fs::read_to_string(path).map_err(fault)?;
@@ -19,28 +19,28 @@ pub fn read(path: &Path) -> LoadResult<RunReport> {
     serde_json::from_str(last).map_err(|error| fault(std::io::Error::other(format!("no report: {error}"))))
 }
 
-/// One figure of both runs.
+/// One metric of both runs.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ComparedMetric {
-    /// What it is, with its unit.
+    /// The metric's name and unit.
     pub name: String,
-    /// Of the first run.
+    /// The value in the first run.
     pub first: f64,
-    /// Of the second.
+    /// The value in the second run.
     pub second: f64,
 }
 
 impl ComparedMetric {
-    /// The second over the first; nothing where the first is nothing.
+    /// Returns the second value divided by the first, or `None` if the first is zero.
     pub fn ratio(&self) -> Option<f64> {
         (self.first > 0.0).then(|| self.second / self.first)
     }
 }
 
-/// A figure of a report, where it has it.
+/// Extracts a metric from a report, if present.
 type MetricFn = fn(&RunReport) -> Option<f64>;
 
-/// The figures that are compared.
+/// Returns the metrics to compare.
 fn metrics() -> [(&'static str, MetricFn); 15] {
     [
         ("per second", |report| report.per_second.map(crate::measure::to_f64)),
@@ -73,7 +73,7 @@ fn client_cpu_us_per_event(report: &RunReport) -> Option<f64> {
     above_zero(crate::measure::ratio(report.cpu_client_seconds * 1e6, crate::measure::to_f64(report.done)))
 }
 
-/// Every figure that both reports have.
+/// Returns every metric that both reports contain.
 pub fn rows(first: &RunReport, second: &RunReport) -> Vec<ComparedMetric> {
     let both = metrics().into_iter().filter_map(|(name, metric)| {
         Some(ComparedMetric { name: name.to_owned(), first: metric(first)?, second: metric(second)? })
@@ -81,7 +81,8 @@ pub fn rows(first: &RunReport, second: &RunReport) -> Vec<ComparedMetric> {
     both.collect()
 }
 
-/// What was not the same in both runs, so that a ratio may speak of that and not of the program.
+/// Returns the parameters that differ between the runs. A ratio may reflect these instead of a change in the
+/// program.
 pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, String, String)> {
     let machine =
         |report: &RunReport| format!("{} x {}", report.machine.processors, report.machine.processor);
@@ -108,10 +109,10 @@ pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, 
     parameters.into_iter().filter(|(_, first, second)| first != second).collect()
 }
 
-/// Why two reports cannot be compared, if they cannot.
+/// Checks that two reports are comparable.
 ///
 /// # Errors
-/// [`LoadFault::Parameter`], in words.
+/// Returns [`LoadError::Parameter`] with the reason if they are not.
 pub fn check(first: &RunReport, second: &RunReport) -> LoadResult<()> {
     for (ordinal, report) in [("first", first), ("second", second)] {
         if !report.verified {
@@ -126,7 +127,7 @@ pub fn check(first: &RunReport, second: &RunReport) -> LoadResult<()> {
     Ok(())
 }
 
-/// Both as people read them on a terminal.
+/// Formats the comparison for a terminal.
 pub fn text(first: &RunReport, second: &RunReport) -> String {
     let mut out = format!("{} against {}\n", first.scenario, second.scenario);
     for (name, first, second) in differences(first, second) {
@@ -141,7 +142,7 @@ pub fn text(first: &RunReport, second: &RunReport) -> String {
     out
 }
 
-/// A figure with as many decimals as say something.
+/// Formats a value with only as many decimals as are meaningful.
 pub(crate) fn format_value(value: f64) -> String {
     if value >= 1_000.0 {
         return format!("{value:.0}");

@@ -1,13 +1,13 @@
-//! What the core ledger's hardware costs for an account and a year, from a capacity model and a file of prices.
+//! Calculates the core ledger's hardware cost per account and year from a capacity model and a price file.
 //!
-//! Three resources carry an account: memory (its record and index on every replica), disk (its transfers, kept for
-//! years), processor (its transfers at the busiest hour). Nodes are bought whole and alike, so the dearest of the
-//! three decides how many; disk beyond what nodes bring is bought by the gigabyte; traffic between replicas by the
-//! gigabyte where a price is named. Every figure that goes in is printed, with what the result would be if it were
-//! twice as large.
+//! An account consumes three resources: memory (its record and index on every replica), disk (its transfers,
+//! retained for years) and CPU (its transfers at the peak hour). Nodes are identical and indivisible, so the
+//! most demanding of the three determines their number. Disk beyond that of the nodes is bought per gigabyte,
+//! as is traffic between replicas if it has a price. Every input is printed along with the result of doubling
+//! it.
 //!
-//! Deliberately absent: all other layers of a bank's IT. They are listed with the result, so that nobody takes the one
-//! for the whole.
+//! All other layers of a bank's IT are deliberately excluded. They are listed with the result, so that it is
+//! not mistaken for the total cost.
 
 use crate::capacity::{Capacity, CostLine};
 use crate::error::{LoadError, LoadResult};
@@ -16,7 +16,7 @@ use crate::report::RunReport;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
-/// What a bank's IT has beside the core ledger's hardware, none of it counted here.
+/// A bank's IT costs other than the core ledger's hardware, all excluded from this model.
 pub const EXCLUDED_COSTS: [&str; 8] = [
     "channels: apps, web, branches, call centre, card and payment network fees",
     "risk, fraud, anti-money-laundering, credit bureaus, regulatory reporting",
@@ -28,22 +28,22 @@ pub const EXCLUDED_COSTS: [&str; 8] = [
     "buildings, taxes, interest on what is bought, discounts for volume",
 ];
 
-/// What things cost and how they are used; a TOML file.
+/// Prices and usage assumptions, read from a TOML file.
 #[derive(Clone, PartialEq, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Prices {
-    /// Who says so.
+    /// The source of the prices.
     pub source: String,
-    /// When it was so.
+    /// The date of the prices.
     pub date: String,
-    /// A node.
+    /// The price and size of a node.
     pub node: Node,
-    /// Disk beyond that of the nodes, in yuan per gigabyte (10^9 bytes) and month.
+    /// The price of disk beyond that of the nodes, in yuan per gigabyte (10^9 bytes) per month.
     pub disk_yuan_per_gigabyte_month: f64,
-    /// Traffic between replicas, in yuan per gigabyte; zero inside one site.
+    /// The price of traffic between replicas, in yuan per gigabyte. Zero within one site.
     #[serde(default)]
     pub network_yuan_per_gigabyte: f64,
-    /// How it is used.
+    /// The usage assumptions.
     #[serde(default)]
     pub usage: Usage,
 }
@@ -52,40 +52,40 @@ pub struct Prices {
 #[derive(Clone, PartialEq, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct Node {
-    /// What it is.
+    /// The name of the node type.
     pub name: String,
-    /// For a year, all that is bought with it included.
+    /// The all-inclusive price per year.
     pub yuan_per_year: f64,
-    /// Processors.
+    /// The number of CPUs.
     pub processors: f64,
-    /// In gibibytes.
+    /// Memory, in gibibytes.
     pub memory_gibibytes: f64,
-    /// That comes with it, in gigabytes.
+    /// Included disk space, in gigabytes.
     pub disk_gigabytes: f64,
 }
 
-/// How accounts are used.
+/// Assumptions about the workload and the deployment.
 #[derive(Clone, PartialEq, Debug, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct Usage {
-    /// Accounts of the bank.
+    /// The number of accounts in the bank.
     pub accounts: f64,
-    /// On average.
+    /// The average number of transfers per account per day.
     pub transfers_per_account_day: f64,
-    /// The busiest hour over the mean.
+    /// The ratio of peak-hour load to mean load.
     pub peak_over_mean: f64,
-    /// Copies of everything.
+    /// The replication factor.
     pub replicas: f64,
-    /// How long transfers are kept.
+    /// The retention period of transfers.
     pub retention_years: f64,
-    /// The share of a node's memory and processors that is planned for.
+    /// The target utilisation of a node's memory and CPUs, as a fraction.
     pub fill: f64,
-    /// What the operating system needs of a node's memory, in gibibytes; the program's own is measured.
+    /// Memory reserved for the operating system, in gibibytes. The program's own usage is measured.
     pub reserved_gibibytes: f64,
-    /// Shards that a node holds a replica of.
+    /// The number of shard replicas per node.
     pub shards_per_node: f64,
-    /// Processor time of a transfer beside that of a run of one node: gateway, consensus, encryption, as a multiple.
-    /// Runs of several replicas have it in.
+    /// The multiplier on single-node CPU time per transfer that covers the gateway, consensus and encryption.
+    /// Runs with several replicas already include this overhead.
     pub processor_overhead: f64,
 }
 
@@ -105,32 +105,32 @@ impl Default for Usage {
     }
 }
 
-/// The result, with its parts.
+/// The calculated cost and its breakdown.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct Cost {
-    /// What the core ledger's hardware costs.
+    /// The total hardware cost of the core ledger per account and year.
     pub yuan_per_account_year: f64,
-    /// Of this, nodes.
+    /// The part spent on nodes.
     pub nodes_yuan: f64,
-    /// Of this, disk beyond that of the nodes.
+    /// The part spent on disk beyond that of the nodes.
     pub disk_yuan: f64,
-    /// Of this, traffic.
+    /// The part spent on network traffic.
     pub network_yuan: f64,
-    /// Nodes, all replicas.
+    /// The number of nodes, including all replicas.
     pub nodes: f64,
-    /// Nodes that memory asks for.
+    /// The number of nodes required for memory.
     pub nodes_for_memory: f64,
-    /// Nodes that the busiest hour asks for.
+    /// The number of nodes required for CPU at the peak hour.
     pub nodes_for_processor: f64,
-    /// Nodes on whose own disks all history would have room; what is missing is bought by the gigabyte.
+    /// The number of nodes whose own disks would hold all history. Any shortfall is bought per gigabyte.
     pub nodes_for_disk: f64,
-    /// Accounts on a node, replicas counted.
+    /// Accounts per node, with replica nodes included in the node count.
     pub accounts_per_node: f64,
-    /// Transfers a second, on average.
+    /// Mean transfers per second.
     pub mean_per_second: f64,
-    /// Transfers a second, in the busiest hour.
+    /// Transfers per second at the peak hour.
     pub peak_per_second: f64,
-    /// Disk of all replicas once retention is full, in gigabytes.
+    /// Disk usage of all replicas at full retention, in gigabytes.
     pub disk_gigabytes: f64,
 }
 
@@ -138,11 +138,11 @@ pub(crate) const GIBIBYTE: f64 = 1_073_741_824.0;
 pub(crate) const SECONDS_PER_DAY: f64 = 86_400.0;
 const DAYS_PER_YEAR: f64 = 365.0;
 
-/// A transfer's bytes on the wire to each further replica, where no run has measured them: the record of 128 bytes and
-/// its share of the framing.
+/// Default network bytes per transfer to each additional replica, if no run measured them: the 128-byte
+/// record plus its share of the framing.
 const WIRE_BYTES: f64 = 130.0;
 
-/// Reckons the cost.
+/// Calculates the cost.
 pub fn cost(capacity: &Capacity, prices: &Prices) -> Cost {
     let (usage, node) = (&prices.usage, &prices.node);
     let mean_per_second = usage.accounts * usage.transfers_per_account_day / SECONDS_PER_DAY;
@@ -154,7 +154,7 @@ pub fn cost(capacity: &Capacity, prices: &Prices) -> Cost {
     let overhead = if capacity.is_replicated { 1.0 } else { usage.processor_overhead };
     let cpu = capacity.cpu_per_transfer.at(usage.shards_per_node) * overhead;
     let nodes_for_processor = ratio(peak_per_second * usage.replicas * cpu, node.processors * usage.fill);
-    // A replica is a machine of its own, and nobody sells a part of one.
+    // Each replica needs its own machine, and machines are indivisible.
     let nodes = nodes_for_memory.max(nodes_for_processor).ceil().max(usage.replicas);
     let transfers_per_year = usage.accounts * usage.transfers_per_account_day * DAYS_PER_YEAR;
     let retained_transfers = transfers_per_year * usage.retention_years;
@@ -188,26 +188,26 @@ pub fn cost(capacity: &Capacity, prices: &Prices) -> Cost {
     }
 }
 
-/// A bank of some size on such nodes, and what asks for the most of them.
+/// The node count and limiting resource for a bank of a given size.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize)]
 pub struct BankScale {
-    /// Its accounts.
+    /// The number of accounts.
     pub accounts: f64,
-    /// Nodes, all replicas.
+    /// The number of nodes, including all replicas.
     pub nodes: f64,
-    /// For each million accounts.
+    /// Nodes per million accounts.
     pub nodes_per_million: f64,
-    /// Shards, where each node holds as many as it may.
+    /// The number of shards if each node holds its maximum.
     pub shards: f64,
-    /// What is used up first.
+    /// The resource that is exhausted first.
     pub first: &'static str,
-    /// Nodes that this asks for.
+    /// The number of nodes required for that resource.
     pub nodes_for_first: f64,
     /// Yuan per account and year.
     pub yuan_per_account_year: f64,
 }
 
-/// The same bank with 10 million, 100 million and a billion accounts.
+/// Calculates the same bank at 10 million, 100 million and one billion accounts.
 pub fn scales(capacity: &Capacity, prices: &Prices) -> Vec<BankScale> {
     let scale_for = |accounts: f64| {
         let usage = Usage { accounts, ..prices.usage.clone() };
@@ -232,25 +232,25 @@ pub fn scales(capacity: &Capacity, prices: &Prices) -> Vec<BankScale> {
     [1e7, 1e8, 1e9].map(scale_for).to_vec()
 }
 
-/// An assumption, and the result if it were twice as large.
+/// A model input and the result of doubling it.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct Assumption {
-    /// What is assumed.
+    /// The name of the input.
     pub name: &'static str,
-    /// How much.
+    /// Its value.
     pub value: f64,
-    /// Yuan per account and year if it were doubled.
+    /// Yuan per account and year if the input were doubled.
     pub doubled: f64,
 }
 
-/// A figure that can be doubled.
+/// A function that doubles one input.
 type Doubler = fn(&mut Capacity, &mut Prices);
 
 fn doubled_line(line: CostLine) -> CostLine {
     CostLine { base: line.base * 2.0, each_shard: line.each_shard * 2.0, ..line }
 }
 
-/// Every figure that goes in, with its weight.
+/// Returns every input with its effect on the result.
 pub fn assumptions(capacity: &Capacity, prices: &Prices) -> Vec<Assumption> {
     let usage = &prices.usage;
     let cpu = capacity.cpu_per_transfer.at(usage.shards_per_node) * 1e6;
@@ -300,10 +300,10 @@ fn read(path: &Path) -> LoadResult<String> {
     std::fs::read_to_string(path).map_err(|error| LoadError::File { path: path.to_owned(), error })
 }
 
-/// Reads a file of prices.
+/// Reads a price file.
 ///
 /// # Errors
-/// It cannot be read, or a field is missing, unknown or no positive figure.
+/// Returns an error if the file cannot be read, or if a field is missing, unknown or not a positive number.
 pub fn read_prices(path: &Path) -> LoadResult<Prices> {
     let text = fen_tabular::read_document_file(path)
         .map_err(|error| LoadError::File { path: path.to_owned(), error })?;
@@ -326,10 +326,10 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
     Ok(prices)
 }
 
-/// Reads a report from the last line of a file that holds what `fen bench --json` printed.
+/// Reads a report printed by `fen bench --json` from the last line of a file.
 ///
 /// # Errors
-/// It cannot be read, or its last line is no report.
+/// Returns an error if the file cannot be read or its last line is not a report.
 pub fn read_report(path: &Path) -> LoadResult<RunReport> {
     let text = read(path)?;
     let last = text.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
@@ -364,7 +364,7 @@ mod tests {
         }
     }
 
-    /// 128 bytes an account, 100 a transfer, a microsecond.
+    /// Builds a model with 128 bytes per account, and 100 bytes and one microsecond per transfer.
     fn capacity() -> Capacity {
         Capacity {
             runs: 1,

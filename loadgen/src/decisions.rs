@@ -1,9 +1,12 @@
-//! A load of credit decisions: somebody asks for a loan, a model says yes, and the money is paid out, all in one call.
+//! Credit decision workload: a single call submits a loan application, has it approved by a model, and
+//! disburses the loan.
 //!
-//! The model has 1,200 features and 300 trees, and is made from the seed. A case is what a lender's system sends: a line of JSON with
-//! every feature in it. The policy approves all of them, so that each call ends with money.
+//! The model has 1,200 features and 300 trees, and is generated from the seed. A case is what a lender's
+//! system sends: one JSON line containing every feature. The policy approves every case, so each call ends in
+//! a disbursement.
 //!
-//! **Invariants.** A case is a pure function of its number, so the loans that must be there are reckoned from the answers alone.
+//! **Invariants.** A case is a pure function of its number, so the expected loans can be calculated from the
+//! responses alone.
 
 use crate::check::truncate_errors;
 use crate::error::LoadResult;
@@ -18,14 +21,15 @@ use fen_terms::{Amortisation, Money, Period, PeriodUnit, Rounding, RoundingMode}
 use fen_workflows::credit::case::Case;
 use std::fmt::Write as _;
 
-/// What a lender in the city decides on.
+/// Number of model features, as used by a lender in the city.
 const FEATURES: u64 = 1_200;
 const TREES: u64 = 300;
 
-/// Different people, as far as the model sees them; so many that processors cannot learn their way through the trees.
+/// Number of distinct applicant profiles. Large enough that the CPU cannot learn to predict the paths through
+/// the trees.
 const PROFILES: u64 = 256;
 
-/// Loans that are looked up at once.
+/// Maximum number of loans per lookup.
 const LOANS_MAX: usize = 256;
 
 const POLICY: &str = r#"
@@ -40,20 +44,20 @@ annual_rate = "9.6"
 periods = 12
 "#;
 
-/// The product of all loans.
+/// The product used for all loans.
 pub const PRODUCT: ProductId = 103;
 
-/// Who asks for loans.
+/// Generator of loan applications.
 pub struct Applicants {
     seed: u64,
     base: u64,
     accounts: u64,
-    /// The features of some people, in JSON.
+    /// The features of each applicant profile, as JSON.
     profiles: Vec<String>,
 }
 
 impl Applicants {
-    /// Those of a seed, with so many accounts from a base on.
+    /// Creates the applicants for a seed, using `accounts` accounts numbered from `base`.
     pub fn new(seed: u64, base: u64, accounts: u64) -> Self {
         let mut numbers = SampleRng::new(seed);
         let profile = |_| {
@@ -69,16 +73,17 @@ impl Applicants {
         Self { seed, base, accounts, profiles: (0..PROFILES).map(profile).collect() }
     }
 
-    /// The policy with its model.
+    /// Builds the decider from the policy and its model.
     ///
     /// # Errors
-    /// Neither is refused, unless `fen-credit` has changed.
+    /// Returns an error if the policy or the model is rejected, which happens only if `fen-credit` has
+    /// changed.
     pub fn decider(&self) -> Result<Decider, FileError> {
         let model = sample::model(&mut SampleRng::new(self.seed), FEATURES, TREES);
         Decider::new(Policy::read(POLICY.as_bytes())?, |_| Model::read(model.as_bytes()))
     }
 
-    /// What they are paid out under.
+    /// Returns the product under which the loans are disbursed.
     pub fn product() -> Product {
         let terms = SpecifiedTerms {
             period: Some(Period { unit: PeriodUnit::Month, every: 1 }),
@@ -97,12 +102,12 @@ impl Applicants {
         account_id(self.base + case % self.accounts)
     }
 
-    /// What is asked for, in fen.
+    /// Returns the requested amount, in fen.
     fn amount(&self, case: u64) -> u64 {
         100_000 + Random::for_batch(self.seed, case).below(2_900_001)
     }
 
-    /// A case, as a lender's system sends it.
+    /// Returns a case as the JSON line that a lender's system would send.
     pub fn line(&self, case: u64) -> String {
         let profile = usize::try_from(case % PROFILES).unwrap_or_default();
         format!(
@@ -114,10 +119,11 @@ impl Applicants {
         )
     }
 
-    /// What of the loans of some cases the books do not hold, and of accounts that hold something else.
+    /// Returns the discrepancies for the given cases: loans that are missing or differ, and accounts with
+    /// unexpected balances.
     ///
     /// # Errors
-    /// A fault of the ledger or the cluster.
+    /// Returns an error if the ledger or the cluster fails.
     pub fn compare(&self, target: &dyn Target, cases: impl Iterator<Item = u64>) -> LoadResult<Vec<String>> {
         let cases: Vec<u64> = cases.collect();
         let mut mismatches = Vec::new();

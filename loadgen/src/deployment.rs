@@ -1,7 +1,8 @@
-//! Where the books of a run are: in this process, on nodes of this machine, or in a cluster that runs already.
+//! The deployment that a run targets: a ledger in this process, nodes on this machine, or an existing
+//! cluster.
 //!
-//! **Invariants.** What is driven and checked is the same wherever it lies. Of a cluster that was not started by the
-//! run, neither processor nor memory nor disk is known: its report has the client's side alone.
+//! **Invariants.** The load and the verification are the same for every deployment. CPU, memory and disk
+//! usage are unknown for a cluster that the run did not start, so its report covers only the client side.
 
 use crate::error::{LoadError, LoadResult};
 use crate::measure::{Usage, process_cpu};
@@ -16,49 +17,49 @@ use fen_ledger::Ledger;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Makes clients of a cluster that runs already.
+/// A factory for clients of an existing cluster.
 pub type ClusterClients<'a> = &'a (dyn Fn() -> LoadResult<Client> + Sync);
 
-/// What a run is given beside its plan.
+/// The environment of a run, in addition to its plan.
 #[derive(Clone, Copy)]
 pub struct RunHost<'a> {
-    /// `fen`: nodes and client processes are started of it.
+    /// The `fen` binary, used to start nodes and client processes.
     pub program: &'a Path,
-    /// The cluster that is to be driven, if the run is not to make its own.
+    /// The cluster to drive, if the run does not start its own.
     pub external: Option<ExternalCluster<'a>>,
 }
 
-/// A cluster that runs already.
+/// An existing cluster.
 #[derive(Clone, Copy)]
 pub struct ExternalCluster<'a> {
     /// Addresses of some of its nodes.
     pub addresses: &'a [String],
-    /// The folder with the client's certificates.
+    /// The directory with the client's certificates.
     pub certificates: Option<&'a Path>,
-    /// Makes clients of it.
+    /// Creates clients for the cluster.
     pub client: ClusterClients<'a>,
 }
 
-/// See the module.
+/// The deployment that a run targets. See the module documentation.
 pub enum Deployment {
-    /// In this process.
+    /// A ledger in this process.
     InProcess(Ledger, RunDir),
-    /// Processes of this machine, and a client of them.
+    /// Node processes on this machine, and a client for them.
     Nodes {
-        /// They end with the run.
+        /// The node processes, which end with the run.
         processes: Mutex<LocalCluster>,
-        /// How they are driven.
+        /// The client that drives them.
         cluster: Cluster,
-        /// Their data.
+        /// Their data directory.
         data_dir: RunDir,
     },
-    /// Somewhere.
+    /// An existing cluster.
     External {
-        /// How it is driven.
+        /// The client that drives it.
         cluster: Cluster,
         /// Addresses of some of its nodes.
         addresses: Vec<String>,
-        /// The folder with the client's certificates.
+        /// The directory with the client's certificates.
         certificates: Option<PathBuf>,
     },
 }
@@ -68,10 +69,10 @@ fn locked(processes: &Mutex<LocalCluster>) -> MutexGuard<'_, LocalCluster> {
 }
 
 impl Deployment {
-    /// Opens an empty ledger, starts and founds a cluster, or reaches one.
+    /// Opens an empty ledger, starts and bootstraps a cluster, or connects to an existing one.
     ///
     /// # Errors
-    /// A fault of the place, the ledger, a process or the cluster.
+    /// Returns an error if the data directory, the ledger, a process or the cluster fails.
     pub fn open(plan: &Plan, host: RunHost<'_>) -> LoadResult<Self> {
         if let Some(external) = host.external {
             let cluster = Cluster::connect(external.client)?;
@@ -95,7 +96,7 @@ impl Deployment {
         Ok(Self::Nodes { processes: Mutex::new(processes), cluster, data_dir })
     }
 
-    /// What is driven.
+    /// Returns the target of the load.
     pub fn target(&self) -> &dyn Target {
         match self {
             Self::InProcess(ledger, _) => ledger,
@@ -103,7 +104,8 @@ impl Deployment {
         }
     }
 
-    /// Addresses for client processes, and the folder of their certificates; none where the books are in this one.
+    /// Returns the addresses and certificate directory for client processes, or `None` if the ledger is in
+    /// this process.
     pub fn addresses(&self) -> Option<(Vec<String>, Option<&Path>)> {
         match self {
             Self::InProcess(..) => None,
@@ -114,10 +116,10 @@ impl Deployment {
         }
     }
 
-    /// A report that has the parameters and the place, and no figures yet.
+    /// Returns a report with the parameters and the setting, but no measurements yet.
     ///
     /// # Errors
-    /// The cluster does not answer.
+    /// Returns an error if the cluster does not respond.
     pub fn report(&self, plan: &Plan) -> LoadResult<RunReport> {
         let mut report = plan.report(self.data_dir().unwrap_or(Path::new(".")));
         report.setting = match self {
@@ -137,7 +139,7 @@ impl Deployment {
         Ok(report)
     }
 
-    /// Where the data are, if the run put them there.
+    /// Returns the data directory, if the run created it.
     pub fn data_dir(&self) -> Option<&Path> {
         match self {
             Self::InProcess(_, data_dir) | Self::Nodes { data_dir, .. } => Some(data_dir.path()),
@@ -145,7 +147,8 @@ impl Deployment {
         }
     }
 
-    /// What the processes with the books use: of a ledger in this process, the client with it.
+    /// Returns the resource usage of the ledger's processes. For an in-process ledger this includes the
+    /// client.
     pub fn usage(&self) -> Usage {
         match self {
             Self::InProcess(..) | Self::External { .. } => {
@@ -155,15 +158,15 @@ impl Deployment {
         }
     }
 
-    /// Whether the client has processor and memory of its own.
+    /// Returns whether the client's CPU and memory usage are separate from the ledger's.
     pub fn has_separate_client(&self) -> bool {
         matches!(self, Self::Nodes { .. })
     }
 
-    /// Refuses to run a second time over what a first run left.
+    /// Rejects a run on a cluster that holds data from an earlier run with the same seed.
     ///
     /// # Errors
-    /// [`LoadFault::Parameter`] says what to do.
+    /// Returns [`LoadError::Parameter`], whose message gives the remedy.
     pub fn check_unused(&self, plan: &Plan) -> LoadResult<()> {
         let Self::External { cluster, .. } = self else { return Ok(()) };
         let first = account_id(plan.base());
@@ -176,7 +179,7 @@ impl Deployment {
         }
     }
 
-    /// Ends what the run has started, and keeps the data's place.
+    /// Stops what the run started and returns the data directory.
     pub fn close(self) -> Option<RunDir> {
         match self {
             Self::InProcess(_, data_dir) | Self::Nodes { data_dir, .. } => Some(data_dir),

@@ -1,14 +1,15 @@
-//! The driver: clients that send commands, in a closed loop or at a set rate.
+//! The load driver: clients that send commands in a closed loop or at a fixed rate.
 //!
-//! The next command's number is drawn from one counter, so what is sent does not depend on how many clients there are.
+//! Command numbers come from one shared counter, so the commands sent do not depend on the number of clients.
 //!
-//! **Closed loop.** Each client keeps a few commands under way. The latency runs from the moment a command is handed
-//! over to the moment its client has the answer in hand: a client that is making the next one sees an answer late,
-//! never early. The time to make a command is not part of the latency, but it is part of the rate, as the clients
-//! share the machine with the ledger.
+//! **Closed loop.** Each client keeps a few commands in flight. Latency is measured from submission until the
+//! client has the response. A client that is busy building the next command sees a response late, never
+//! early. Building a command does not count towards latency, but it does reduce throughput, because the
+//! clients share the machine with the ledger.
 //!
-//! **At a rate.** Each command has a moment at which it is due, and its latency runs from then, whether or not it
-//! could be handed over at that moment: a ledger that stalls is charged for everybody who would have come meanwhile.
+//! **Fixed rate.** Each command has a scheduled time, and its latency is measured from that time even if it
+//! was submitted later. This avoids coordinated omission: a stall counts against every request that would
+//! have arrived during it.
 
 use crate::rejections::RejectionCounts;
 use crate::error::{LoadError, LoadResult};
@@ -24,67 +25,67 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// More clients than these share threads: one wakes for several answers then, where the machine that is measured would have to
-/// wake as many threads.
+/// Maximum number of client threads. Additional clients share threads, so that the machine under test wakes
+/// one thread for several responses rather than one thread for each.
 const THREADS_MAX: u32 = 4;
 
-/// What to send, and how.
+/// The configuration of a load: what to send and how.
 #[derive(Clone, Copy)]
 pub struct LoadConfig<'a> {
-    /// What the commands are.
+    /// The source of commands.
     pub stream: &'a dyn CommandStream,
-    /// Who sends.
+    /// The number of clients.
     pub clients: u32,
-    /// Commands that each client keeps under way; at a rate, any number.
+    /// The number of commands that each client keeps in flight. Unlimited at a fixed rate.
     pub in_flight: u32,
     /// The number of the first command.
     pub first: u64,
-    /// The number after the last one.
+    /// The command number at which to stop (exclusive).
     pub end: u64,
-    /// Every so manieth number is sent: other processes send those between.
+    /// The step between command numbers. Other processes send the numbers in between.
     pub stride: u64,
-    /// Commands a second, if not as many as go.
+    /// Commands per second, or `None` for as many as possible.
     pub rate: Option<u64>,
-    /// No command is handed over later than this.
+    /// The time limit after which no more commands are submitted.
     pub duration_max: Option<Duration>,
-    /// Nor after this was set.
+    /// A flag that stops submission when set.
     pub stop: Option<&'a AtomicBool>,
     /// Whether each client looks up accounts and reads a statement after every command.
     pub reads: bool,
 }
 
-/// A run of batches that one driver has sent.
+/// A range of batches sent by one driver.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SentBatches {
-    /// The first number.
+    /// The first batch number.
     pub first: u64,
-    /// The numbers end before this one.
+    /// The end of the range (exclusive).
     pub end: u64,
-    /// Every so manieth.
+    /// The step between batch numbers.
     pub stride: u64,
 }
 
-/// How it went.
+/// The result of driving a load.
 #[derive(Clone, Default, Debug)]
 pub struct DriveResult {
-    /// Every answer.
+    /// The outcomes of all batches.
     pub outcomes: RejectionCounts,
-    /// Of the batches.
+    /// Timing of the batches.
     pub timing: Timing,
-    /// Of the reads.
+    /// Timing of the reads.
     pub reads: Timing,
-    /// From the first batch to the last answer.
+    /// The time from the first batch to the last response.
     pub elapsed: Duration,
-    /// Which batches were sent.
+    /// The batches that were sent.
     pub sent: Vec<SentBatches>,
-    /// Transfers that were created.
+    /// The number of transfers created.
     pub created: u64,
-    /// What the client threads used of the processor.
+    /// CPU time used by the client threads.
     pub client_cpu: Duration,
 }
 
 impl DriveResult {
-    /// Adds what another driver did at the same time.
+    /// Merges the result of another driver that ran concurrently.
     pub fn merge(&mut self, other: Self) {
         self.outcomes.merge(other.outcomes);
         self.timing.merge(&other.timing);
@@ -95,7 +96,7 @@ impl DriveResult {
         self.elapsed = self.elapsed.max(other.elapsed);
     }
 
-    /// The numbers of all batches that were sent.
+    /// Returns the numbers of all batches sent.
     pub fn batches(&self) -> impl Iterator<Item = u64> + '_ {
         let step = |stride: u64| usize::try_from(stride).unwrap_or(usize::MAX);
         self.sent.iter().flat_map(move |sent| (sent.first..sent.end).step_by(step(sent.stride)))
@@ -105,7 +106,7 @@ impl DriveResult {
 /// Opens the accounts of a workload.
 ///
 /// # Errors
-/// A fault of the ledger, or an account that it refuses.
+/// Returns an error if the ledger fails or rejects an account.
 pub fn open_accounts(target: &dyn Target, workload: &Workload, progress: &dyn ProgressWatch) -> LoadResult<()> {
     progress.step("accounts", workload.accounts);
     let batches = workload.account_batches();
@@ -144,10 +145,10 @@ fn await_opened(pending: Option<Pending>, progress: &dyn ProgressWatch) -> LoadR
     Ok(())
 }
 
-/// Sends a load and waits for every answer.
+/// Sends a load and waits for all responses.
 ///
 /// # Errors
-/// A fault of the ledger.
+/// Returns an error if the ledger fails.
 pub fn drive(target: &dyn Target, load: &LoadConfig<'_>, progress: &dyn ProgressWatch) -> LoadResult<DriveResult> {
     assert!(load.clients > 0 && load.in_flight > 0 && load.stride > 0, "somebody sends something");
     let drive = &Driver { target, load, progress, next: AtomicU64::new(load.first), start: Instant::now() };
@@ -169,10 +170,10 @@ pub fn drive(target: &dyn Target, load: &LoadConfig<'_>, progress: &dyn Progress
     Ok(total)
 }
 
-/// As [`drive`], watched by nobody.
+/// Like [`drive`], but without progress reporting.
 ///
 /// # Errors
-/// As [`drive`].
+/// See [`drive`].
 pub fn drive_without_progress(target: &dyn Target, load: &LoadConfig<'_>) -> LoadResult<DriveResult> {
     drive(target, load, &NoProgress)
 }
@@ -187,13 +188,14 @@ struct Driver<'a> {
 
 struct PendingBatch {
     batch: u64,
-    /// When it was handed over; at a rate, when it was due.
+    /// The submission time or, at a fixed rate, the scheduled time.
     started: Instant,
     pending: Pending,
 }
 
 impl Driver<'_> {
-    /// The next command's number. The thread that gets one sends it, so that the numbers have no gaps.
+    /// Claims the next command number. The thread that claims a number must send it, so that there are no
+    /// gaps.
     fn claim_next(&self) -> Option<u64> {
         let is_past_deadline = self.load.duration_max.is_some_and(|max| self.start.elapsed() >= max);
         if is_past_deadline || self.load.stop.is_some_and(|stop| stop.load(Ordering::Relaxed)) {
@@ -203,7 +205,7 @@ impl Driver<'_> {
         (batch < self.load.end).then_some(batch)
     }
 
-    /// Plays some of the clients.
+    /// Runs `clients` clients on the current thread.
     fn run_clients(&self, clients: u32) -> LoadResult<DriveResult> {
         let mut result = DriveResult::default();
         match self.load.rate {
@@ -267,7 +269,7 @@ impl Driver<'_> {
         Ok(())
     }
 
-    /// Looks up accounts of the command, and reads the last hundred entries of one.
+    /// Looks up the command's accounts and reads the last 100 entries of one of them.
     fn read(&self, batch: u64, timing: &mut Timing) -> LoadResult<()> {
         let ids = self.load.stream.accounts(batch);
         let Some(first) = ids.first() else { return Ok(()) };
@@ -289,7 +291,7 @@ impl Driver<'_> {
     }
 }
 
-/// How long after the start the command of a place is due.
+/// Returns the offset from the start at which the command with the given index is scheduled.
 pub(crate) fn scheduled_offset(index: u64, rate: u64) -> Duration {
     let nanoseconds = u128::from(index) * 1_000_000_000 / u128::from(rate);
     Duration::from_nanos(u64::try_from(nanoseconds).unwrap_or(u64::MAX))

@@ -1,34 +1,35 @@
-//! Why a run could not be made at all. Books that do not hold what they must are a report, not a fault.
+//! Errors that prevent a run from completing. A ledger with incorrect contents is reported in the results,
+//! not as an error.
 
 use std::path::PathBuf;
 
-/// A fault of a run; the words name the place and say what to do.
+/// An error in a load run. The message states where it occurred and how to fix it.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadError {
-    /// The ledger broke, or could not be opened.
+    /// The ledger failed or could not be opened.
     #[error(transparent)]
     Ledger(#[from] fen_ledger::LedgerError),
-    /// The cluster does not answer.
+    /// The cluster is not responding.
     #[error(transparent)]
     Client(#[from] fen_api::ClientError),
-    /// The books give no answer.
+    /// A request to the ledger failed.
     #[error(transparent)]
     Connection(#[from] fen_connection::ConnectionError),
     /// The cluster could not be started.
     #[error(transparent)]
     Cluster(#[from] fen_cluster::local::LocalError),
-    /// There is nowhere to put the data.
+    /// The data directory is unusable.
     #[error("{path}: {message}")]
     DataDir {
         /// The directory.
         path: PathBuf,
-        /// What is wrong with it, and what to do.
+        /// The problem and its remedy.
         message: String,
     },
     /// A parameter is out of range.
     #[error("{0}")]
     Parameter(String),
-    /// A process that the run started did not do its part.
+    /// A child process of the run failed.
     #[error("a process of the run: {0}")]
     Process(String),
     /// The accounts of the workload could not be opened.
@@ -39,10 +40,10 @@ pub enum LoadError {
     File {
         /// The file.
         path: PathBuf,
-        /// Why.
+        /// The underlying I/O error.
         error: std::io::Error,
     },
 }
 
-/// How a run ends.
+/// The result type of load runs.
 pub type LoadResult<T> = Result<T, LoadError>;

@@ -1,4 +1,4 @@
-//! A report as one HTML file that needs nothing from elsewhere.
+//! Renders a report as a single self-contained HTML file.
 
 use crate::charts::{ChartLine, bars, line};
 use crate::compare;
@@ -25,7 +25,7 @@ fn escaped(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
-/// The page.
+/// Renders the page for one report.
 pub fn page(report: &RunReport) -> String {
     let name = escaped(&report.scenario);
     let mut page = head(&name);
@@ -58,7 +58,7 @@ pub fn page(report: &RunReport) -> String {
     page + "</table>\n</body></html>\n"
 }
 
-/// The page of two reports side by side.
+/// Renders a page that compares two reports side by side.
 pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
     let mut page = head(&format!("{} against {}", escaped(&first.scenario), escaped(&second.scenario)));
     let differences = compare::differences(first, second);
@@ -116,7 +116,7 @@ fn summary(report: &RunReport) -> String {
 
 fn over_time(report: &RunReport) -> String {
     let step = SLICE.as_secs_f64();
-    // The last slice is rarely a whole one; its rate would say nothing.
+    // Drop the last slice: it is usually partial, so its rate would be misleading.
     let complete_slices = &report.slices[..report.slices.len().saturating_sub(1).max(1)];
     let rates: Vec<f64> = complete_slices.iter().map(|slice| to_f64(slice.done) / step).collect();
     let max_latencies: Vec<f64> = complete_slices.iter().map(|slice| milliseconds(slice.latency_max)).collect();
@@ -128,7 +128,7 @@ fn over_time(report: &RunReport) -> String {
     )
 }
 
-/// What a scenario of several parts did, and how fast each went.
+/// Renders the count and throughput of each phase of a multi-phase scenario.
 fn phases(report: &RunReport) -> String {
     let rates: Vec<(&str, f64)> = report
         .phases

@@ -1,13 +1,17 @@
-//! Load for the ledger, and the proof that it was carried: workloads, a driver, the checker, reports, the cost.
+//! Load generation and verification for the ledger: workloads, a driver, a checker, reports and cost
+//! estimates.
 //!
-//! A run has five steps: a fresh directory on a real file system ([`place`]), accounts, a warm-up, the measured part
-//! ([`drive`]), and the check ([`check`]), which re-adds every answer and compares it with the books.
+//! A run has five steps: create a fresh directory on a real file system ([`run_dir`]), open accounts, warm
+//! up, run the measured phase ([`drive`]), and verify ([`check`]), which totals every response and compares
+//! the result with the ledger.
 //!
-//! **Invariants.** A batch is a pure function of the workload and its number ([`workload`]), so an answer is
-//! remembered in a few bytes and what it must have done is reckoned after the clock has stopped. A run whose check
-//! fails has no rate. Everything is durable before it is answered, and nothing is switched off for a measurement.
+//! **Invariants.** A batch is a pure function of the workload and its number ([`workload`]), so a response is
+//! stored in a few bytes and its expected effects are calculated after the measurement ends. A run that fails
+//! verification reports no rate. Every write is durable before it is acknowledged, and nothing is disabled
+//! for a measurement.
 //!
-//! Deliberately absent: client processes ([`clients`]) for the embedded ledger, which has none.
+//! Not implemented, by design: client processes ([`clients`]) for the embedded ledger, which has no remote
+//! clients.
 
 pub mod rejections;
 pub mod capacity;
@@ -46,19 +50,20 @@ use std::sync::OnceLock;
 static COMMIT: OnceLock<String> = OnceLock::new();
 static PROFILE: OnceLock<String> = OnceLock::new();
 
-/// Tells which commit this program was built from, and by which profile, for the reports. Said before the first report, by the program: a
-/// library that knew it would be compiled anew with every commit, and all that uses it.
+/// Sets the commit and build profile shown in reports. The binary calls this before the first report: if the
+/// library embedded the commit, it and all its dependents would be recompiled on every commit.
 pub fn set_build_info(commit: &str, profile: &str) {
     COMMIT.get_or_init(|| commit.to_owned());
     PROFILE.get_or_init(|| profile.to_owned());
 }
 
-/// The kind of build that this is: cargo's profile, where the program told it.
+/// Returns the build type: the Cargo profile, if the binary has set it.
 pub fn build_profile() -> &'static str {
     PROFILE.get_or_init(|| if cfg!(debug_assertions) { "debug" } else { "release" }.to_owned())
 }
 
-/// The commit that this program was built from. What nobody told is the checkout's, as benches run in one; else `unknown`.
+/// Returns the commit that this program was built from. If it was not set, falls back to the commit of the
+/// current checkout, in which benchmarks run, and then to `unknown`.
 pub fn commit() -> &'static str {
     COMMIT.get_or_init(|| {
         let git_result = Command::new("git").args(["rev-parse", "--short=12", "HEAD"]).output();
@@ -68,21 +73,21 @@ pub fn commit() -> &'static str {
     })
 }
 
-/// Told how a run gets on: a progress bar, or the pipe to the process that watches.
+/// Receives the progress of a run: a progress bar, or a pipe to the supervising process.
 pub trait ProgressWatch: Sync {
-    /// A step begins, with so many things to do.
+    /// Reports the start of a step with `total` items.
     fn step(&self, name: &'static str, total: u64);
 
-    /// So many things more are done.
+    /// Reports that `count` more items are complete.
     fn done(&self, count: u64);
 
-    /// A batch of transfers was answered.
+    /// Reports that a batch of transfers has received its response.
     fn batch_completed(&self, batch: u64) {
         let _ = batch;
     }
 }
 
-/// Watches nothing.
+/// Discards all progress reports.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct NoProgress;
 

@@ -1,11 +1,12 @@
-//! A load of microloans: borrowers with a deposit account and one loan each, and what each of them owes.
+//! Microloan workload: borrowers with one deposit account and one loan each, and the amounts that they owe.
 //!
-//! The loans are those of a product for small sums without collateral: 1,000 to 30,000 yuan in 5, 10 or 20 monthly
-//! parts of equal principal, 0.02 to 0.05 % a day on what is outstanding. Loan `n` is a pure function of its number.
-//! All are paid out in March 2026, so that the first instalment of each falls due in April after exactly 31 days.
+//! The loans belong to a small unsecured product: 1,000 to 30,000 yuan, repaid in 5, 10 or 20 monthly
+//! instalments of equal principal, at 0.02 to 0.05 % per day on the outstanding balance. Loan `n` is a pure
+//! function of its number. All loans are disbursed in March 2026, so each first instalment falls due in April
+//! after exactly 31 days.
 //!
-//! **Invariants.** What is owed is reckoned here by one division a component, without the ledger's own schedules, so
-//! that the check does not believe the code that it checks.
+//! **Invariants.** Amounts owed are calculated here with one division per component, without the ledger's
+//! schedules, so that the check is independent of the code under test.
 
 mod check;
 mod stream;
@@ -19,65 +20,68 @@ use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
 use fen_ledger::{Account, AccountFlags, AccountId, Code};
 use fen_terms::{Amortisation, Day, Money, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 
-/// Days from the first pay-out to the first due day: March has 31, and no day of April's first thirty is moved.
+/// Days from disbursement to the first due date. March has 31 days, and none of April's 30 due dates is
+/// shifted.
 const FIRST_PERIOD_DAYS: u64 = 31;
 
-/// Pay-outs are spread over so many days, so that as many of the loans fall due on each of as many days.
+/// Number of days over which disbursements are spread. The same number of loans then falls due on each of as
+/// many days.
 pub const DUE_DAYS: u64 = 30;
 
 /// The deposit account's code in the chart of accounts.
 const DEPOSIT: Code = Code::new(2);
 
-/// Whose money is elsewhere when the instalment falls due: one borrower in a hundred.
+/// One borrower in this many has no funds when the instalment falls due.
 const UNFUNDED_ONE_IN: u64 = 100;
 
 /// The borrowers of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Borrowers {
-    /// Not zero.
+    /// The workload seed. Must not be zero.
     pub seed: u64,
-    /// What the borrowers' numbers are counted from, so that two runs have borrowers of their own.
+    /// The offset of the borrower numbers, so that different runs use different borrowers.
     pub base: u64,
-    /// How many.
+    /// The number of borrowers.
     pub count: u64,
-    /// Whether day-end collects from their accounts, or they pay by themselves.
+    /// Whether end-of-day processing collects instalments from the accounts. Otherwise the borrowers repay
+    /// explicitly.
     pub auto_debit: bool,
 }
 
-/// What a loan is.
+/// The terms of a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Terms {
-    /// In fen.
+    /// The principal, in fen.
     pub principal: u64,
-    /// Parts of equal principal.
+    /// The number of equal-principal instalments.
     pub periods: u16,
-    /// Ten-thousandths a day: 2 to 5, which is 0.02 to 0.05 %.
+    /// The daily rate in basis points: 2 to 5, which is 0.02 to 0.05 %.
     pub daily_rate: u64,
 }
 
 /// The first instalment, in fen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Instalment {
-    /// Of the principal.
+    /// The principal component.
     pub principal: u64,
-    /// For the first period.
+    /// The interest for the first period.
     pub interest: u64,
 }
 
 impl Instalment {
-    /// Both.
+    /// Returns principal plus interest.
     pub const fn total(self) -> u64 {
         self.principal + self.interest
     }
 }
 
-/// The nearest whole number; half goes up.
+/// Divides and rounds half up to the nearest integer.
 const fn div_round_half_up(numerator: u64, denominator: u64) -> u64 {
     (numerator * 2 + denominator) / (denominator * 2)
 }
 
 impl Terms {
-    /// What is owed on the first due day.
+    /// Returns the amount owed on the first due date.
     pub fn first_instalment(self) -> Instalment {
         let principal = div_round_half_up(self.principal, u64::from(self.periods));
         let interest = div_round_half_up(self.principal * self.daily_rate * FIRST_PERIOD_DAYS, 10_000);
@@ -86,12 +90,12 @@ impl Terms {
 }
 
 impl Borrowers {
-    /// The terms of a borrower's first loan.
+    /// Returns the terms of a borrower's first loan.
     pub fn terms(&self, number: u64) -> Terms {
         self.terms_of(number, 0)
     }
 
-    /// The terms of the loan that a borrower takes after so many others.
+    /// Returns the terms of the loan that a borrower takes after `round` earlier loans.
     pub fn terms_of(&self, number: u64, round: u64) -> Terms {
         let mut random = Random::for_batch(self.seed ^ (round << 32), number);
         let principal = 100_000 + random.below(2_900_001);
@@ -99,22 +103,22 @@ impl Borrowers {
         Terms { principal, periods, daily_rate: 2 + random.below(4) }
     }
 
-    /// Whether the borrower has spent it all when the first instalment falls due.
+    /// Returns whether the borrower has spent the entire loan by the first due date.
     pub const fn is_unfunded(number: u64) -> bool {
         number % UNFUNDED_ONE_IN == 7
     }
 
-    /// The day of March on which a loan is paid out, counted from nought.
+    /// Returns the zero-based day of March on which a borrower's loan is disbursed.
     pub const fn day(number: u64) -> u64 {
         number % DUE_DAYS
     }
 
-    /// How many loans are paid out on a day.
+    /// Returns the number of loans disbursed on a day.
     pub const fn count_on_day(&self, day: u64) -> u64 {
         (self.count + DUE_DAYS - 1 - day) / DUE_DAYS
     }
 
-    /// The product of these loans.
+    /// Returns the loan product.
     pub fn product(&self) -> Product {
         let percent = |numerator| Percent::new(numerator, 100);
         let terms = SpecifiedTerms {
@@ -134,17 +138,17 @@ impl Borrowers {
         }
     }
 
-    /// A borrower's deposit account.
+    /// Returns the id of a borrower's deposit account.
     pub fn account_id(&self, number: u64) -> AccountId {
         AccountId::new(customer(self.base + number) | 1)
     }
 
-    /// The loan that a borrower takes after so many others.
+    /// Returns the id of the loan that a borrower takes after `round` earlier loans.
     pub fn loan_id(&self, number: u64, round: u64) -> LoanId {
         customer(self.base + number) | u128::from(2 + round)
     }
 
-    /// The deposit accounts, in pieces that one command may hold.
+    /// Returns the deposit accounts in chunks that each fit into one command.
     pub fn accounts(&self) -> impl Iterator<Item = Vec<Account>> + use<> {
         let (base, count, step) = (self.base, self.count, fen_ledger::EVENTS_MAX);
         (0..count).step_by(step).map(move |from| {
@@ -154,10 +158,10 @@ impl Borrowers {
     }
 }
 
-/// The product's id.
+/// The id of the loan product.
 pub const PRODUCT: ProductId = 101;
 
-/// A borrower's deposit account, which cannot be overdrawn.
+/// Builds a borrower's deposit account, which cannot be overdrawn.
 fn account(number: u64) -> Account {
     Account {
         id: AccountId::new(customer(number) | 1),
@@ -168,18 +172,19 @@ fn account(number: u64) -> Account {
     }
 }
 
-/// Customers' numbers are spread as hashed ones are; the lower half counts what a customer has.
+/// Returns a customer's id prefix, distributed like a hash. The lower 64 bits number the customer's accounts
+/// and loans.
 fn customer(number: u64) -> u128 {
     u128::from((number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)) << 64
 }
 
-/// A day of March 2026, counted from nought; the thirty-second is the first of April.
+/// Returns the date for a zero-based day of March 2026. Day 31 is 1 April.
 pub fn day(march_offset: u64) -> Day {
     let first = Day::from_ymd(2026, 3, 1).expect("the first of March is a day");
     first.plus_days(i64::try_from(march_offset).unwrap_or(0)).expect("a day of that spring")
 }
 
-/// The rate of a loan.
+/// Returns the interest rate of a loan.
 fn rate(terms: Terms) -> Rate {
     Rate::daily(Percent::new(terms.daily_rate, 100).expect("hundredths of a per cent"))
 }

@@ -1,21 +1,21 @@
-//! What the run ran on, in words that a reader can compare.
+//! Describes the machine on which a run took place, so that reports can be compared.
 
 use crate::measure::kibibytes;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
-/// A machine.
+/// A description of a machine.
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct Machine {
-    /// The processor's name.
+    /// The CPU model name.
     pub processor: String,
-    /// Processors that this process may use.
+    /// The number of CPUs available to this process.
     pub processors: u64,
-    /// Memory, in bytes.
+    /// Total memory, in bytes.
     pub memory_bytes: u64,
-    /// The kernel's release.
+    /// The kernel release.
     pub kernel: String,
-    /// The file system under the data.
+    /// The file system that holds the data.
     pub file_system: String,
 }
 
@@ -24,7 +24,7 @@ fn read(path: &str) -> String {
 }
 
 impl Machine {
-    /// This machine, with its data in `place`.
+    /// Describes the current machine, with its data stored at the given path.
     pub fn detect(data_dir: &Path) -> Self {
         let cpu_model = read("/proc/cpuinfo")
             .lines()
@@ -42,7 +42,7 @@ impl Machine {
     }
 }
 
-/// The name of the file system under a path; the numbers are those of `statfs(2)`.
+/// Returns the name of the file system that contains a path. The magic numbers are from `statfs(2)`.
 pub fn file_system(path: &Path) -> &'static str {
     let Ok(stats) = rustix::fs::statfs(path) else { return "unknown" };
     match u64::try_from(stats.f_type).unwrap_or(0) {
@@ -60,7 +60,7 @@ pub fn file_system(path: &Path) -> &'static str {
 
 const TMPFS: u64 = 0x0102_1994;
 
-/// Whether what is written there stays in memory.
+/// Returns whether the path is on an in-memory file system.
 pub fn is_in_memory(path: &Path) -> bool {
     matches!(file_system(path), "tmpfs" | "ramfs")
 }

@@ -1,4 +1,4 @@
-//! What a process used: memory, processor, disk, as the kernel counts it.
+//! Process resource usage as reported by the kernel: memory, CPU and disk.
 
 use rustix::time::{ClockId, clock_gettime};
 use std::os::unix::fs::MetadataExt as _;
@@ -11,12 +11,12 @@ fn cpu(clock: ClockId) -> Duration {
     Duration::new(seconds, u32::try_from(time.tv_nsec).unwrap_or(0))
 }
 
-/// Processor time of all threads of this process.
+/// Returns the CPU time of all threads of this process.
 pub fn process_cpu() -> Duration {
     cpu(ClockId::ProcessCPUTime)
 }
 
-/// Processor time of this thread.
+/// Returns the CPU time of the current thread.
 pub fn thread_cpu() -> Duration {
     cpu(ClockId::ThreadCPUTime)
 }
@@ -24,24 +24,24 @@ pub fn thread_cpu() -> Duration {
 /// Resident memory of this process, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct ResidentMemory {
-    /// At this moment.
+    /// The current value.
     pub current: u64,
-    /// The most there ever was.
+    /// The peak value.
     pub peak: u64,
 }
 
-/// Reads `/proc/self/status`; zeros where there is none.
+/// Reads resident memory from `/proc/self/status`. Returns zeros if the file does not exist.
 pub fn resident() -> ResidentMemory {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     ResidentMemory { current: kibibytes(&status, "VmRSS:"), peak: kibibytes(&status, "VmHWM:") }
 }
 
-/// Lets the most that there ever was begin anew; where the kernel does not know how, it stays.
+/// Resets the peak resident memory. Has no effect if the kernel does not support it.
 pub fn reset_peak() {
     drop(std::fs::write("/proc/self/clear_refs", "5"));
 }
 
-/// The figure of a line such as `VmRSS:     1234 kB`, in bytes.
+/// Parses a line such as `VmRSS:     1234 kB` and returns its value in bytes.
 pub(crate) fn kibibytes(text: &str, name: &str) -> u64 {
     let line = text.lines().find_map(|line| line.strip_prefix(name));
     let value =
@@ -49,39 +49,40 @@ pub(crate) fn kibibytes(text: &str, name: &str) -> u64 {
     value.unwrap_or(0) * 1_024
 }
 
-/// Bytes that went over the loopback interface since the machine started, of all processes, or `None` where the kernel
-/// does not say.
+/// Returns the bytes sent over the loopback interface by all processes since boot, or `None` if the kernel
+/// does not report it.
 pub fn loopback_bytes() -> Option<u64> {
     bytes_sent_by(&std::fs::read_to_string("/proc/net/dev").ok()?, "lo")
 }
 
-/// What an interface has sent: the ninth figure of its line in `/proc/net/dev`.
+/// Returns the bytes sent by an interface: the ninth field of its line in `/proc/net/dev`.
 fn bytes_sent_by(table: &str, interface: &str) -> Option<u64> {
     let line = table.lines().find_map(|line| line.trim().strip_prefix(interface)?.strip_prefix(':'))?;
     line.split_whitespace().nth(8)?.parse().ok()
 }
 
-/// Bytes that this process caused to be written to storage, or `None` where the kernel does not say.
+/// Returns the bytes that this process has caused to be written to storage, or `None` if the kernel does not
+/// report it.
 pub fn written_bytes() -> Option<u64> {
     let io = std::fs::read_to_string("/proc/self/io").ok()?;
     io.lines().find_map(|line| line.strip_prefix("write_bytes:")).and_then(|field| field.trim().parse().ok())
 }
 
-/// What some processes use, all together.
+/// The combined resource usage of a set of processes.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct Usage {
     /// Resident memory, in bytes.
     pub resident: u64,
-    /// The sum of the most that each ever had.
+    /// The sum of the processes' peak resident memory.
     pub resident_peak: u64,
-    /// Processor time since each was started.
+    /// CPU time since each process started.
     pub cpu: Duration,
-    /// Bytes that they caused to be written to storage since.
+    /// Bytes written to storage since each process started.
     pub written: u64,
 }
 
 impl Usage {
-    /// Of these processes; one that has ended uses nothing.
+    /// Returns the combined usage of these processes. A process that has exited counts as zero.
     pub fn of_all(processes: &[u32]) -> Self {
         processes.iter().map(|process| Self::of(*process)).fold(Self::default(), Self::plus)
     }
@@ -109,8 +110,8 @@ impl Usage {
     }
 }
 
-/// User and system time in `/proc/N/stat`: fields 14 and 15, in hundredths of a second. The name in field 2 may hold
-/// anything, but ends with the last parenthesis.
+/// Parses user and system time from `/proc/N/stat`: fields 14 and 15, in hundredths of a second. The name in
+/// field 2 may contain any character, but ends at the last parenthesis.
 fn ticks(stat: &str) -> Duration {
     let after = stat.rsplit_once(')').map_or("", |(_, after)| after);
     let ticks: u64 =
@@ -118,7 +119,7 @@ fn ticks(stat: &str) -> Duration {
     Duration::from_millis(ticks * 10)
 }
 
-/// What a file or a directory with all that is in it takes up, in bytes of allocated blocks.
+/// Returns the disk usage of a file, or recursively of a directory, in bytes of allocated blocks.
 pub fn disk_bytes(path: &Path) -> u64 {
     let Ok(metadata) = std::fs::symlink_metadata(path) else { return 0 };
     let entry_bytes = metadata.blocks() * 512;
@@ -129,13 +130,13 @@ pub fn disk_bytes(path: &Path) -> u64 {
     entry_bytes + entries.map(|entry| disk_bytes(&entry.path())).sum::<u64>()
 }
 
-/// A count as a figure to divide by; counts beyond 2^53 lose their last digits, which no report prints.
+/// Converts a count to a float for division. Counts above 2^53 lose low digits, which no report prints.
 #[allow(clippy::cast_precision_loss, reason = "reports round far above the last bit")]
 pub fn to_f64(count: u64) -> f64 {
     count as f64
 }
 
-/// A ratio, zero where there is nothing to divide by.
+/// Returns the ratio, or zero if the divisor is not positive.
 pub fn ratio(dividend: f64, divisor: f64) -> f64 {
     if divisor > 0.0 { dividend / divisor } else { 0.0 }
 }

@@ -1,4 +1,4 @@
-//! What a run does: the scenarios by name, with what each takes where nothing is said.
+//! The plan of a run: the named scenarios and their default parameters.
 
 use crate::error::{LoadError, LoadResult};
 use crate::machine::Machine;
@@ -10,24 +10,24 @@ use fen_ledger::EVENTS_MAX;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// The city's people without local registration in 2024.
+/// The city's population without local household registration in 2024.
 pub(crate) const POPULATION: u64 = 11_679_400;
 
-/// What the file is.
+/// The type of payment file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FileKind {
-    /// Loans to be paid out, as CSV.
+    /// Loan disbursements, as CSV.
     Csv,
-    /// Loans to be paid out, as pain.001.001.09.
+    /// Loan disbursements, as pain.001.001.09.
     CreditTransfer,
-    /// Instalments to be collected, as CSV.
+    /// Instalment collections, as CSV.
     Collection,
-    /// Instalments to be collected, as pain.008.001.08.
+    /// Instalment collections, as pain.008.001.08.
     DirectDebit,
 }
 
 impl FileKind {
-    /// The word for it.
+    /// Returns the name of the file type.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Csv => "csv",
@@ -38,39 +38,39 @@ impl FileKind {
     }
 }
 
-/// What is done.
+/// A benchmark scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Scenario {
-    /// Large batches, as many as fit.
+    /// Large batches at maximum throughput.
     Transfers,
     /// Many clients, each sending one transfer at a time.
     Singles,
-    /// Transfers, reservations with their ends, look-ups and statements side by side.
+    /// Concurrent transfers, two-phase transfers, lookups and statements.
     Mixed,
-    /// A process is killed under load, and another opens its books.
+    /// Kills a process under load and reopens its ledger in another.
     Restart,
-    /// Loans are paid out.
+    /// Disburses loans.
     Disburse,
     /// Borrowers pay an instalment.
     Repay,
-    /// Days are closed while transfers run.
+    /// Closes business days while transfers run.
     DayEnd,
-    /// A payment file is done, and another beside single transfers.
+    /// Processes one payment file, then another concurrently with single transfers.
     Batch,
-    /// A quarter's interest is posted to every account while transfers run.
+    /// Posts a quarter's interest to every account while transfers run.
     Interest,
-    /// The leader of a cluster is killed under load.
+    /// Kills a cluster's leader under load.
     Failover,
-    /// A month of a city.
+    /// Simulates one month of a city's activity.
     Shenzhen,
-    /// Parts of receivables change hands.
+    /// Assigns parts of receivables between holders.
     Receivables,
-    /// Loans are decided and paid out, one in a call.
+    /// Decides and disburses loans, one per call.
     Decisions,
 }
 
 impl Scenario {
-    /// Its name on the command line and in reports.
+    /// Returns the name used on the command line and in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Transfers => "transfers",
@@ -89,57 +89,58 @@ impl Scenario {
         }
     }
 
-    /// Whether it is about loans.
+    /// Returns whether the scenario involves loans.
     pub const fn has_loans(self) -> bool {
         matches!(self, Self::Disburse | Self::Repay | Self::DayEnd | Self::Batch | Self::Shenzhen)
     }
 }
 
-/// A run, before it begins.
+/// The parameters of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Plan {
-    /// Which.
+    /// The scenario to run.
     pub scenario: Scenario,
-    /// Copies of the books.
+    /// The number of replicas.
     pub replicas: u16,
-    /// Shards of the books.
+    /// The number of shards.
     pub shards: u32,
-    /// How many accounts.
+    /// The number of accounts.
     pub accounts: u64,
-    /// How many loans, in scenarios of loans.
+    /// The number of loans, in loan scenarios.
     pub loans: u64,
-    /// How many transfers while the clock runs.
+    /// The number of transfers in the measured phase.
     pub transfers: u64,
-    /// Transfers in a command.
+    /// The number of transfers per command.
     pub batch: u32,
-    /// Clients, in each client process.
+    /// The number of clients per client process.
     pub clients: u32,
-    /// Client processes; with one, its threads are in the process that watches.
+    /// The number of client processes. With one, the client threads run in the supervising process.
     pub processes: u32,
-    /// Commands that each client keeps under way.
+    /// The number of commands that each client keeps in flight.
     pub in_flight: u32,
-    /// How ids are made.
+    /// The id generation scheme.
     pub ids: IdScheme,
-    /// How accounts are drawn.
+    /// The distribution from which accounts are selected.
     pub hot: AccountDistribution,
-    /// How many transfers in a hundred go from one shard to another; as it comes, if nothing is said.
+    /// The percentage of cross-shard transfers. If `None`, it follows from the account selection.
     pub cross_shard_percent: Option<u8>,
-    /// How many transfers in a hundred are refused, since the payer has nothing.
+    /// The percentage of transfers that are rejected for insufficient funds.
     pub rejected_percent: u8,
-    /// Commands a second, counted from when each was due; as many as go, if nothing is said.
+    /// Commands per second, with latency measured from each command's scheduled time. `None` for as many as
+    /// possible.
     pub rate: Option<u64>,
-    /// Sending stops after so long, whatever is left.
+    /// The time limit after which sending stops, even if commands remain.
     pub duration_max: Option<Duration>,
-    /// What a payment file is, in the scenario of files.
+    /// The type of payment file, in the file scenario.
     pub file: FileKind,
-    /// Of the workload.
+    /// The workload seed.
     pub seed: u64,
-    /// Where the data goes and stays; a temporary directory if there is none.
+    /// The data directory, which is retained after the run. `None` uses a temporary directory.
     pub data: Option<PathBuf>,
 }
 
 impl Plan {
-    /// What a scenario does where nothing is said.
+    /// Returns the default plan for a scenario.
     pub fn of(scenario: Scenario) -> Self {
         let (transfers, batch, clients, in_flight) = match scenario {
             Scenario::Transfers | Scenario::Restart => (10_000_000, events_max(), 4, 4),
@@ -184,7 +185,7 @@ impl Plan {
         }
     }
 
-    /// What it sends.
+    /// Returns the workload to send.
     pub fn workload(&self) -> Workload {
         let kinds = if self.scenario == Scenario::Mixed { TransferMix::TwoPhase } else { TransferMix::Plain };
         let Self { seed, accounts, batch, ids, hot, rejected_percent, shards, .. } = *self;
@@ -193,25 +194,26 @@ impl Plan {
         Workload { seed, accounts, batch, ids, hot, kinds, base: self.base(), crossing: cross_shard, refused_percent: rejected_percent }
     }
 
-    /// What accounts are counted from: two runs with different seeds on one cluster do not meet.
+    /// Returns the offset of the account numbers, so that runs with different seeds on one cluster do not
+    /// collide.
     pub fn base(&self) -> u64 {
         (self.seed & 0xf_ffff) << 40
     }
 
-    /// Batches while the clock runs.
+    /// Returns the number of batches in the measured phase.
     pub fn batches(&self) -> u64 {
         self.transfers.div_ceil(u64::from(self.batch))
     }
 
-    /// Batches before it starts: a tenth, and not more than half a million transfers.
+    /// Returns the number of warm-up batches: a tenth of the measured ones, capped at 500,000 transfers.
     pub(crate) fn warm_up_batches(&self) -> u64 {
         (self.batches() / 10).min(500_000 / u64::from(self.batch))
     }
 
-    /// Whether every parameter is in range.
+    /// Validates that every parameter is in range.
     ///
     /// # Errors
-    /// [`LoadFault::Parameter`] names the one that is not.
+    /// Returns [`LoadError::Parameter`] naming the parameter that is out of range.
     pub fn check(&self) -> LoadResult<()> {
         let invalid = |message: String| Err(LoadError::Parameter(message));
         let has_loans = self.scenario.has_loans();
@@ -288,7 +290,7 @@ impl Plan {
         Ok(())
     }
 
-    /// A report that has the parameters and the machine, and no figures yet.
+    /// Returns a report with the parameters and the machine filled in, but no results.
     pub(crate) fn report(&self, data_dir: &Path) -> RunReport {
         let started = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
         RunReport {

@@ -1,9 +1,10 @@
-//! A load of receivables: what large buyers owe their suppliers goes from hand to hand.
+//! Receivables workload: amounts that large buyers owe their suppliers are assigned from holder to holder.
 //!
-//! Every claim is of one debtor and one first supplier, who passes a part on to another supplier, who passes half of that on to a third.
-//! Both orders stand in one command, so none of them can come too early.
+//! Each receivable has one debtor and one original supplier, who assigns a part to a second supplier, who
+//! assigns half of that to a third. Both operations are in the same command, so they cannot be reordered.
 //!
-//! **Invariants.** An order is a pure function of its number, so who must hold what is reckoned from the answers alone.
+//! **Invariants.** An operation is a pure function of its number, so the expected holdings can be calculated
+//! from the responses alone.
 
 use crate::rejections::RejectionCounts;
 use crate::error::{LoadError, LoadResult};
@@ -19,29 +20,29 @@ use fen_terms::Day;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// One account in so many is a debtor's.
+/// One account in this many belongs to a debtor.
 const DEBTOR_ONE_IN: u64 = 10;
 
-/// What each debtor owes, in fen: more than can be passed on.
+/// The amount that each debtor owes, in fen. It exceeds the total that can be assigned.
 const RECEIVABLE_AMOUNT: u64 = 1 << 50;
 
-/// The most that is passed on at once, in pairs of fen.
+/// Maximum amount of one assignment, in units of two fen.
 const PAIRS_MAX: u64 = 50_000;
 
-/// See the module.
+/// A stream of receivable assignments. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Assignments {
-    /// Not zero.
+    /// The workload seed. Must not be zero.
     pub seed: u64,
-    /// What accounts and orders are counted from.
+    /// The offset of the account and operation numbers.
     pub base: u64,
-    /// Debtors and suppliers.
+    /// The number of debtors and suppliers.
     pub accounts: u64,
-    /// Orders in a command; an even number.
+    /// The number of operations per command. Must be even.
     pub batch: u32,
 }
 
-/// A part that goes from one account to another, all by their numbers.
+/// An assignment of part of a receivable. The receivable and both accounts are identified by number.
 struct Assignment {
     receivable: u64,
     from: u64,
@@ -50,7 +51,7 @@ struct Assignment {
 }
 
 impl Assignments {
-    /// How many claims there are: one of each debtor.
+    /// Returns the number of receivables: one per debtor.
     pub fn receivable_count(&self) -> u64 {
         (self.accounts / DEBTOR_ONE_IN).max(1)
     }
@@ -67,7 +68,7 @@ impl Assignments {
         1 << 127 | u128::from(self.base + receivable)
     }
 
-    /// The first supplier of a claim.
+    /// Returns the original supplier of a receivable.
     fn supplier(&self, receivable: u64) -> u64 {
         self.receivable_count() + receivable % self.suppliers()
     }
@@ -81,7 +82,7 @@ impl Assignments {
         }
     }
 
-    /// The orders that confirm all claims, in pieces that one command may hold.
+    /// Returns the operations that confirm all receivables, in chunks that each fit into one command.
     pub fn confirmations(&self) -> impl Iterator<Item = Body> + '_ {
         let due_on = Day::from_ymd(2099, 12, 31).expect("a day");
         let confirm = move |receivable| {
@@ -101,7 +102,8 @@ impl Assignments {
         })
     }
 
-    /// The order of a number: even ones are the first supplier's, odd ones pass half of what the one before brought on.
+    /// Returns the assignment with this number. Even numbers are from the original supplier; odd numbers
+    /// reassign half of the previous assignment.
     fn assignment(&self, number: u64) -> Assignment {
         let pair = number / 2;
         let receivable = pair % self.receivable_count();
@@ -154,21 +156,21 @@ impl CommandStream for Assignments {
     }
 }
 
-/// Who must hold what.
+/// The expected holdings.
 pub struct Expected {
     assignments: Assignments,
-    /// Of each claim, by the holders' ids.
+    /// The holdings of each receivable, by holder id.
     held: Vec<BTreeMap<u128, u64>>,
 }
 
 impl Expected {
-    /// After the claims were confirmed.
+    /// Returns the holdings just after the receivables were confirmed.
     pub fn new(assignments: Assignments) -> Self {
         let first = |receivable| BTreeMap::from([(assignments.account(assignments.supplier(receivable)).get(), RECEIVABLE_AMOUNT)]);
         Self { assignments, held: (0..assignments.receivable_count()).map(first).collect() }
     }
 
-    /// Takes a command and its answers into account.
+    /// Applies a command, skipping the operations that were rejected.
     pub fn add(&mut self, batch: u64, outcomes: &RejectionCounts) {
         let rejected: Vec<u32> = outcomes.rejected_indices(batch).collect();
         for (index, number) in (0_u32..).zip(self.assignments.numbers(batch)) {
@@ -190,10 +192,10 @@ impl Expected {
         }
     }
 
-    /// Where the books say otherwise, in words.
+    /// Returns a description of each difference from the ledger.
     ///
     /// # Errors
-    /// A fault of the ledger or the cluster.
+    /// Returns an error if the ledger or the cluster fails.
     pub fn compare(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut mismatches = Vec::new();
         for (receivable, expected) in (0_u64..).zip(&self.held) {

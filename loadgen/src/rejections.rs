@@ -1,28 +1,28 @@
-//! All answers of a run, compactly: what was refused, and everything else was done.
+//! A compact record of a run's results: only rejections are stored, and every other event succeeded.
 
 use crate::stream::RejectedEvent;
 use std::collections::BTreeMap;
 
-/// See the module.
+/// The rejected events of a run, by batch. See the module documentation.
 #[derive(Clone, Default, Debug)]
 pub struct RejectionCounts {
     rejections: BTreeMap<u64, Vec<RejectedEvent>>,
 }
 
 impl RejectionCounts {
-    /// Keeps what was refused of a command.
+    /// Records the rejected events of a batch.
     pub fn record(&mut self, batch: u64, counts_by_status: Vec<RejectedEvent>) {
         if !counts_by_status.is_empty() {
             self.rejections.insert(batch, counts_by_status);
         }
     }
 
-    /// Adds what another client was answered.
+    /// Merges in another client's results.
     pub fn merge(&mut self, mut other: Self) {
         self.rejections.append(&mut other.rejections);
     }
 
-    /// How often each status that refuses was answered.
+    /// Returns the number of rejections for each status.
     pub fn counts_by_status(&self) -> BTreeMap<String, u64> {
         let mut counts = BTreeMap::new();
         for (_, status) in self.rejections.values().flatten() {
@@ -31,12 +31,12 @@ impl RejectionCounts {
         counts
     }
 
-    /// Each command of which something was refused, and what.
+    /// Iterates over the batches with rejections, and their rejected events.
     pub fn all(&self) -> impl Iterator<Item = (u64, &[RejectedEvent])> {
         self.rejections.iter().map(|(batch, counts_by_status)| (*batch, counts_by_status.as_slice()))
     }
 
-    /// The places in a command that were refused, rising.
+    /// Returns the indices of a batch's rejected events, in ascending order.
     pub fn rejected_indices(&self, batch: u64) -> impl Iterator<Item = u32> + '_ {
         self.rejections.get(&batch).map_or(&[][..], Vec::as_slice).iter().map(|(index, _)| *index)
     }

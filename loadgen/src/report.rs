@@ -1,4 +1,4 @@
-//! What a run found, for machines (one JSON object) and for people (a few lines).
+//! The results of a run, as one JSON object or as a few human-readable lines.
 
 use crate::machine::Machine;
 use crate::timing::{Latency, Slice};
@@ -6,165 +6,167 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// The figures of one run. Absent is what the scenario does not have, and every rate of a run whose check failed or
-/// of a debug build.
+/// The metrics of one run. Metrics that do not apply to the scenario are absent, as are all rates if
+/// verification failed or the build is a debug build.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct RunReport {
-    /// Its name.
+    /// The scenario name.
     pub scenario: String,
-    /// Where the client was, and what was durable.
+    /// The setup: where the client ran and which durability applied.
     pub setting: String,
     /// The commit that the program was built from.
     pub commit: String,
     /// `release` or `debug`.
     pub build: String,
-    /// When the run began: seconds since 1970-01-01T00:00Z.
+    /// The start time of the run, in seconds since 1970-01-01T00:00Z.
     pub began: u64,
     /// The workload's seed.
     pub seed: u64,
-    /// Copies of the books.
+    /// The number of replicas.
     pub replicas: u32,
-    /// Shards.
+    /// The number of shards.
     pub shards: u32,
-    /// Accounts.
+    /// The number of accounts.
     pub accounts: u64,
-    /// Loans, in scenarios of loans.
+    /// The number of loans, in loan scenarios.
     pub loans: u64,
-    /// Clients, in each client process.
+    /// The number of clients per client process.
     pub clients: u32,
-    /// Client processes.
+    /// The number of client processes.
     pub processes: u32,
-    /// Transfers in a hundred that go from one shard to another, where that was set.
+    /// The percentage of cross-shard transfers, if configured.
     pub crossing_percent: Option<u8>,
-    /// Transfers in a hundred that are to be refused.
+    /// The percentage of transfers that are meant to be rejected.
     pub refused_percent: u8,
-    /// Transfers in a command.
+    /// The number of transfers per command.
     pub batch: u32,
-    /// Commands that each client keeps under way.
+    /// The number of commands that each client keeps in flight.
     pub under_way: u32,
-    /// Commands a second that were due; none in a closed loop.
+    /// The scheduled commands per second, or `None` in a closed loop.
     pub rate: Option<u64>,
-    /// How transfer ids were made.
+    /// The scheme used to generate transfer ids.
     pub ids: String,
-    /// How accounts were drawn.
+    /// The distribution from which accounts were selected.
     pub hot: String,
-    /// Transfers created before the clock started.
+    /// Transfers created during the warm-up.
     pub warm_up: u64,
-    /// Transfers created while it ran.
+    /// Transfers created during the measured phase.
     pub done: u64,
-    /// Of these, a second.
+    /// Transfers created per second during the measured phase.
     pub per_second: Option<u64>,
-    /// From the first command to the last answer.
+    /// The time from the first command to the last response.
     pub seconds: f64,
-    /// From handing a command over to its answer.
+    /// The latency from command submission to response.
     pub latency_ms: Option<Latency>,
-    /// Reads made beside the commands.
+    /// The number of reads issued alongside the commands.
     pub reads: u64,
-    /// Their latency.
+    /// The latency of those reads.
     pub read_latency_ms: Option<Latency>,
-    /// The data directory after the run, in bytes of allocated blocks.
+    /// The size of the data directory after the run, in bytes of allocated blocks.
     pub disk_bytes: u64,
-    /// The same over all transfers in the books.
+    /// That size divided by the number of transfers in the ledger.
     pub disk_bytes_per_record: f64,
-    /// The same by folder.
+    /// That size broken down by subdirectory.
     pub disk_parts: BTreeMap<String, u64>,
-    /// Bytes written to storage over the whole run, warm-up and accounts included, for each transfer.
+    /// Bytes written to storage per transfer over the entire run, including warm-up and account creation.
     pub written_bytes_per_record: Option<f64>,
-    /// Bytes over the loopback interface for each transfer while the clock ran, from the client to the nodes and between
-    /// these, and back; nothing where the ledger is in the client's process.
+    /// Loopback bytes per transfer during the measured phase, in both directions, between client and nodes
+    /// and among nodes. `None` if the ledger is embedded in the client's process.
     pub network_bytes_per_record: Option<f64>,
-    /// Resident memory after the measured part, before the checker has anything: the ledger, the clients' batches
-    /// under way and the program.
+    /// Resident memory after the measured phase, before the checker allocates: the ledger, the clients'
+    /// in-flight batches and the program.
     pub rss_bytes: u64,
-    /// The most there was until then.
+    /// Peak resident memory up to that point.
     pub rss_peak_bytes: u64,
-    /// Before the first account.
+    /// Resident memory before the first account was created.
     pub rss_empty_bytes: u64,
-    /// What the accounts added, each: the ledger's memory for them before any transfer. In scenarios of loans, what a
-    /// borrower's account and loan together added, all that lies beside them included.
+    /// The ledger's memory per account, before any transfer. In loan scenarios, the memory per borrower for
+    /// the account and the loan together, including all associated data.
     pub rss_bytes_per_account: f64,
-    /// Processor time of the process while the clock ran.
+    /// CPU time of the process during the measured phase.
     pub cpu_seconds: f64,
-    /// Of this, the clients'.
+    /// The clients' share of that CPU time.
     pub cpu_client_seconds: f64,
-    /// How long nothing was answered after a leader was lost.
+    /// The time without any response after a leader was lost.
     pub gap_ms: Option<f64>,
-    /// From the start of the process to its first answer.
+    /// The time from process start to its first response.
     pub ready_ms: Option<f64>,
-    /// Log entries that the restart replayed.
+    /// The number of log entries replayed on restart.
     pub replayed_entries: Option<u64>,
-    /// The days that were closed.
+    /// End-of-day results.
     pub day_end: Option<DayEnd>,
-    /// The payment file that was done.
+    /// Payment file results.
     pub file: Option<FileRun>,
-    /// The parts of a scenario that has several.
+    /// The phases of a multi-phase scenario.
     pub phases: Vec<Phase>,
-    /// Whether the books hold exactly what was acknowledged, and their audit finds nothing.
+    /// Whether the ledger contains exactly what was acknowledged and its audit is clean.
     pub verified: bool,
-    /// What the check found wrong.
+    /// The errors that verification found.
     pub faults: Vec<String>,
     /// Transfers that were not created, by status.
     pub refused: BTreeMap<String, u64>,
     /// Transfers created in each second.
     pub per_second_series: Vec<u64>,
-    /// The machine.
+    /// The machine on which the run took place.
     pub machine: Machine,
-    /// The same in tenths of a second, for pictures.
+    /// The throughput series at 100 ms resolution, for charts.
     #[serde(skip)]
     pub slices: Vec<Slice>,
 }
 
-/// One part of a scenario that has several.
+/// One phase of a multi-phase scenario.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct Phase {
-    /// What was done.
+    /// The phase name.
     pub name: String,
-    /// How often.
+    /// The number of operations completed.
     pub done: u64,
-    /// In how much time, all together.
+    /// The total duration.
     pub seconds: f64,
-    /// A second.
+    /// Operations per second.
     pub per_second: Option<u64>,
-    /// Of its commands.
+    /// The latency of the phase's commands.
     pub latency_ms: Option<Latency>,
 }
 
-/// How the close of business days went.
+/// The results of end-of-day processing.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct DayEnd {
-    /// Days closed.
+    /// The number of days closed.
     pub days: u64,
-    /// Loans on which something changed.
+    /// The number of loans that changed.
     pub loans: u64,
-    /// Commands that it took.
+    /// The number of commands needed.
     pub chunks: u64,
-    /// Half of the days took at most this long.
+    /// The median duration of a day's close.
     pub median_ms: f64,
-    /// The longest.
+    /// The maximum duration of a day's close.
     pub max_ms: f64,
 }
 
-/// How a payment file went. The latency beside it is the report's own.
+/// The results of processing a payment file. The latency of concurrent transfers is the report's main
+/// latency.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct FileRun {
-    /// Its form, or what it asks for.
+    /// The file's format or purpose.
     pub kind: String,
-    /// How long it is.
+    /// The file size.
     pub bytes: u64,
-    /// From the first byte read until it was copied, checked and durable in its folder.
+    /// The time from reading the first byte until the file was copied, validated and durable in its
+    /// directory.
     pub check_seconds: f64,
-    /// The most memory of the process that carried it out, above what there was before. With several replicas that is
-    /// the file's alone; in one process what the books keep of its items is in it.
+    /// The peak memory increase of the process that executed the file. With several replicas this covers only
+    /// the file; in a single process it includes the ledger's state for the file's items.
     pub memory_bytes: u64,
-    /// Items refused, in all files of the run.
+    /// The number of items rejected, over all files of the run.
     pub refused: u64,
-    /// Single transfers while no file was under way.
+    /// The latency of single transfers while no file was being processed.
     pub alone_ms: Latency,
-    /// Items a second while single transfers ran beside.
+    /// Items per second while single transfers ran concurrently.
     pub beside_per_second: Option<u64>,
 }
 
-/// So many things in so much time, a second; nothing in a debug build, which measures nothing.
+/// Returns the rate per second, or `None` in a debug build, whose timings are meaningless.
 pub fn rate(done: u64, elapsed: std::time::Duration) -> Option<u64> {
     let nanoseconds = elapsed.as_nanos();
     if cfg!(debug_assertions) || nanoseconds == 0 {
@@ -173,22 +175,22 @@ pub fn rate(done: u64, elapsed: std::time::Duration) -> Option<u64> {
     u64::try_from(u128::from(done) * 1_000_000_000 / nanoseconds).ok()
 }
 
-/// One decimal is what a figure per record is good for.
+/// Rounds to one decimal place, the useful precision of a per-record metric.
 pub(crate) fn rounded(value: f64) -> f64 {
     (value * 10.0).round() / 10.0
 }
 
 impl RunReport {
-    /// One line of JSON.
+    /// Serializes the report as one line of JSON.
     ///
     /// # Errors
-    /// None that can happen: every field has a form in JSON.
+    /// Never fails in practice, since every field can be represented in JSON.
     pub fn json(&self) -> Result<String, serde_json::Error> {
         serde_json::to_string(self)
     }
 }
 
-/// `1234567` as `1,234,567`.
+/// Formats a number with thousands separators: `1234567` becomes `1,234,567`.
 pub fn with_separators(number: u64) -> String {
     let digits = number.to_string();
     let mut out = String::with_capacity(digits.len() + digits.len() / 3);
@@ -201,7 +203,7 @@ pub fn with_separators(number: u64) -> String {
     out
 }
 
-/// Bytes as a reader likes them.
+/// Formats a byte count in MiB or GiB.
 pub fn format_size(bytes: u64) -> String {
     let mebibytes = crate::measure::to_f64(bytes) / 1_048_576.0;
     if mebibytes >= 1_024.0 {
@@ -211,7 +213,7 @@ pub fn format_size(bytes: u64) -> String {
     }
 }
 
-/// What the check of a run has proved.
+/// Describes what verification of the run established.
 pub(crate) fn verified(report: &RunReport) -> &'static str {
     if report.replicas > 1 {
         "every account holds exactly what was acknowledged, and all members have the same clean books"
@@ -220,7 +222,7 @@ pub(crate) fn verified(report: &RunReport) -> &'static str {
     }
 }
 
-/// What a scenario's rate counts.
+/// Returns the unit that a scenario's rate counts.
 pub(crate) fn rate_unit(report: &RunReport) -> &'static str {
     match report.scenario.as_str() {
         "disburse" | "day-end" | "decisions" => "loans",
@@ -231,7 +233,7 @@ pub(crate) fn rate_unit(report: &RunReport) -> &'static str {
     }
 }
 
-/// The figures of a report in words, name and value, as people read them.
+/// Returns a report's metrics as human-readable name and value pairs.
 pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
     let mut lines = vec![
         (

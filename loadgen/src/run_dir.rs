@@ -1,7 +1,8 @@
-//! Where a run keeps its data: a directory that the caller names, or a temporary one that goes with the run.
+//! The data directory of a run: either one that the caller specifies, or a temporary one that is removed
+//! afterwards.
 //!
-//! Never one in memory: a ledger that is measured there is measured without its disk. Who interrupts a run gets the room of
-//! a temporary one back, too.
+//! In-memory file systems are rejected, because they would measure the ledger without its disk. A temporary
+//! directory is also removed if the run is interrupted.
 
 use crate::error::{LoadError, LoadResult};
 use crate::machine::is_in_memory;
@@ -12,12 +13,13 @@ use tokio::signal::unix::{SignalKind, signal};
 
 /// The temporary directories of this process.
 static TEMP_DIRS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
-/// Processes of the run may still write a file into a directory while it is being removed.
+/// Maximum number of removal attempts. Child processes may still create files while a directory is being
+/// removed.
 const REMOVE_ATTEMPTS_MAX: usize = 100;
-/// What a shell says of a program that Ctrl-C ended.
+/// The exit status that a shell reports for a program terminated by Ctrl-C.
 const INTERRUPTED_EXIT_CODE: i32 = 130;
 
-/// A directory for one run.
+/// The data directory of one run.
 #[derive(Debug)]
 pub struct RunDir {
     path: PathBuf,
@@ -26,11 +28,11 @@ pub struct RunDir {
 }
 
 impl RunDir {
-    /// The directory `named`, which must be new or empty; without one, a temporary directory under `$TMPDIR`, or
-    /// beside the current directory where that is in memory.
+    /// Opens the directory `named`, which must be new or empty. Without one, creates a temporary directory
+    /// under `$TMPDIR`, or in the current directory if `$TMPDIR` is in memory.
     ///
     /// # Errors
-    /// There is something in the directory, it cannot be made, or it is in memory.
+    /// Returns an error if the directory is not empty, cannot be created, or is in memory.
     pub fn open(named: Option<&Path>) -> LoadResult<Self> {
         install_signal_handler();
         match named {
@@ -69,12 +71,12 @@ impl RunDir {
         Ok(Self { path: temp_dir.path().to_owned(), temporary: Some(temp_dir) })
     }
 
-    /// The directory.
+    /// Returns the directory's path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Leaves the directory where it is when the run ends, so that one can see why it ended so.
+    /// Preserves the directory after the run, so that the outcome can be investigated.
     pub fn keep(&mut self) {
         if let Some(temporary) = &mut self.temporary {
             temporary.disable_cleanup(true);
@@ -83,11 +85,12 @@ impl RunDir {
     }
 }
 
-/// From now on Ctrl-C and SIGTERM remove the temporary directories, then end the process.
+/// Installs a handler that removes the temporary directories and exits on Ctrl-C or SIGTERM.
 fn install_signal_handler() {
     static ONCE: Once = Once::new();
     ONCE.call_once(|| {
-        // Without a listener a signal ends the process as ever, and the directories stay.
+        // If the thread cannot be spawned, a signal terminates the process as usual and the directories
+        // remain.
         let _listener = std::thread::Builder::new().name("interrupted".to_owned()).spawn(|| {
             if wait_for_interruption().is_err() {
                 return;

@@ -1,4 +1,4 @@
-//! The scenarios, from empty books to the check.
+//! The benchmark scenarios, each run from an empty ledger through to verification.
 
 mod city;
 mod decisions;
@@ -19,11 +19,11 @@ use crate::deployment::{RunHost, Deployment};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// Runs a scenario from empty books to the check, wherever the plan and the host put the books.
+/// Runs a scenario from an empty ledger through to verification, on the target that the plan and host select.
 ///
 /// # Errors
-/// A fault of the place, the ledger, a process or the cluster. Books that do not hold what was acknowledged are in the
-/// report.
+/// Returns an error if the data directory, the ledger, a process or the cluster fails. Mismatches between the
+/// ledger and the acknowledged results are listed in the report instead.
 pub fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn crate::ProgressWatch) -> LoadResult<RunReport> {
     let is_external = host.external.is_some();
     let kills = matches!(plan.scenario, Scenario::Restart | Scenario::Failover);
@@ -52,7 +52,7 @@ pub fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn crate::ProgressWatch) 
     posting::run(plan, host, progress)
 }
 
-/// A run whose check fails has no rate.
+/// Sets the report's verification result. A run that fails verification reports no throughput.
 fn finalize_report(report: &mut RunReport) {
     report.verified = report.faults.is_empty();
     if !report.verified {
@@ -62,7 +62,7 @@ fn finalize_report(report: &mut RunReport) {
     }
 }
 
-/// Ends what the run has started, and measures its data directory, for `records` transfers or loans.
+/// Stops what the run started and measures its data directory, which holds `records` transfers or loans.
 fn measure_disk(report: &mut RunReport, site: Deployment, records: u64) {
     let written = site.usage().written;
     if let Some(data_dir) = site.close() {
@@ -71,7 +71,8 @@ fn measure_disk(report: &mut RunReport, site: Deployment, records: u64) {
     }
 }
 
-/// Measures a data directory, by what its folders are for: all members' and all shards' journals are one part.
+/// Measures a data directory by the purpose of its subdirectories: the journals of all replicas and shards
+/// count as one part.
 fn measure_directory(report: &mut RunReport, data_dir: &Path, records: u64) {
     report.disk_bytes = disk_bytes(data_dir);
     report.disk_bytes_per_record = rounded(ratio(to_f64(report.disk_bytes), to_f64(records)));
@@ -84,7 +85,8 @@ fn measure_parts(parts: &mut BTreeMap<String, u64>, directory: &Path) {
         if !path.is_dir() {
             continue;
         }
-        // Folders of a member, of its shards, of one of them and of one of its states only sort what lies below.
+        // The directories of a node, its shards, one shard and one state generation only group their
+        // contents.
         let is_grouping_dir = name == "shards" || name.starts_with("node-") || name.parse::<u64>().is_ok();
         if is_grouping_dir {
             measure_parts(parts, &path);

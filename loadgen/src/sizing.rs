@@ -1,30 +1,31 @@
-//! How much of everything a bank needs by its payments a day, and when a node's own disk is full: for planning.
+//! Capacity planning: the resources that a bank needs for its daily payment volume, and when a node's local
+//! disk fills up.
 //!
-//! Accounts grow with payments, as the prices' file says how accounts are used.
+//! The number of accounts scales with payments, according to the usage profile in the prices file.
 
 use crate::capacity::Capacity;
 use crate::cost::{GIBIBYTE, Prices, SECONDS_PER_DAY, cost};
 use crate::measure::ratio;
 use serde::Serialize;
 
-/// What payments of one day ask for, over all replicas.
+/// The resources needed for a daily payment volume, summed over all replicas.
 #[derive(Clone, Copy, PartialEq, Debug, Serialize)]
 pub struct Sizing {
-    /// Transfers of an average day.
+    /// Transfers on an average day.
     pub payments_per_day: f64,
-    /// Processors that the busiest hour keeps busy.
+    /// CPUs used during the peak hour.
     pub processors: f64,
-    /// Memory of all accounts, in gibibytes.
+    /// Memory for all accounts, in gibibytes.
     pub memory_gibibytes: f64,
-    /// What history grows by, in gigabytes.
+    /// Daily growth of the history, in gigabytes.
     pub disk_gigabytes_per_day: f64,
-    /// Nodes for this.
+    /// The number of nodes required.
     pub nodes: f64,
-    /// Days until the nodes' own disks are full.
+    /// Days until the nodes' local disks are full.
     pub disk_days: f64,
 }
 
-/// The room for so many payments a day.
+/// Calculates the resources needed for a daily payment volume.
 pub fn sizing(capacity: &Capacity, prices: &Prices, payments_per_day: f64) -> Sizing {
     let mut prices = prices.clone();
     prices.usage.accounts = ratio(payments_per_day, prices.usage.transfers_per_account_day);
@@ -51,7 +52,8 @@ mod tests {
     use crate::capacity::{CostLine, Mean};
     use crate::cost::{Node, Usage};
 
-    /// A microsecond, 1 GiB a million accounts, 100 bytes a transfer; three nodes with 300 GB.
+    /// Assumes 1 µs of CPU and 100 bytes per transfer, 1 GiB per million accounts, and three nodes with 300
+    /// GB each.
     #[test]
     fn sizing_matches_hand_calculation() {
         let capacity = Capacity {
@@ -82,7 +84,8 @@ mod tests {
             usage: Usage { transfers_per_account_day: 10.0, peak_over_mean: 8.64, ..Usage::default() },
         };
         let sizing = sizing(&capacity, &prices, 100e6);
-        // 100 million a day are 1,157 a second, 10,000 in the busiest hour; each takes a microsecond on three replicas.
+        // 100 million a day is 1,157 per second, or 10,000 at peak; each takes a microsecond on each of three
+        // replicas.
         assert!((sizing.processors - 0.03).abs() < 1e-9, "{sizing:?}");
         assert!((sizing.memory_gibibytes - 30.0).abs() < 1e-9, "{sizing:?}");
         assert!((sizing.disk_gigabytes_per_day - 30.0).abs() < 1e-9, "{sizing:?}");

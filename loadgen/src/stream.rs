@@ -1,30 +1,30 @@
-//! What a driver sends: commands without end, each a pure function of its number.
+//! The input of a driver: an endless stream of commands, each a pure function of its number.
 
 use crate::error::{LoadError, LoadResult};
 use crate::workload::Workload;
 use fen_ledger::{AccountId, Body, CreateTransferStatus, Reply};
 
-/// The place of an event in its command, and the status that refused it.
+/// An event's index in its command, and its rejection status.
 pub type RejectedEvent = (u32, &'static str);
 
 /// A stream of commands.
 pub trait CommandStream: Sync {
-    /// The command of a number.
+    /// Returns the command with the given number.
     fn body(&self, batch: u64) -> Body;
 
-    /// How many events the answer is to; those that were refused are added to `refused`.
+    /// Returns the number of events that the reply covers, and appends the rejected ones to `rejected`.
     ///
     /// # Errors
-    /// Where the answer is one to something else.
+    /// Returns an error if the reply belongs to a different kind of command.
     fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64>;
 
-    /// Accounts that a client looks at after the command, where it reads as well.
+    /// Returns the accounts that a client looks up after the command, in scenarios with reads.
     fn accounts(&self, _batch: u64) -> Vec<AccountId> {
         Vec::new()
     }
 }
 
-/// The refused among outcomes, and how many outcomes there are.
+/// Collects the rejected outcomes and returns the total number of outcomes.
 pub(crate) fn collect_rejections<'a, T: 'a>(
     outcomes: impl ExactSizeIterator<Item = &'a T>,
     rejected: &mut Vec<RejectedEvent>,

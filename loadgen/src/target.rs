@@ -1,8 +1,8 @@
-//! What is driven: a ledger in this process, or a cluster of others.
+//! The system under load: an in-process ledger or a cluster of other processes.
 //!
-//! **Invariants.** An answer is pending until it is waited for, once. A cluster's client asks again under the same ids
-//! until it has an answer, so `exists` means that the first asking was done: it counts as created, and the check
-//! proves that it was done once.
+//! **Invariants.** A response is pending until it is awaited, exactly once. A cluster client retries with the
+//! same ids until it gets a response, so `exists` means that an earlier attempt succeeded. It counts as
+//! created, and the final check proves that it was applied once.
 
 use crate::error::{LoadError, LoadResult};
 use fen_api::{Client, Network, wire};
@@ -17,43 +17,44 @@ use fen_ledger::{
 };
 use std::time::{Duration, Instant};
 
-/// Connections to a cluster: a command of a mebibyte does not stand in another's way.
+/// The number of connections to a cluster, so that a command of a mebibyte does not block others.
 const CONNECTIONS: usize = 4;
 
-/// How long members of a cluster may take to come to one place of their log, and how often they are asked.
+/// How long a cluster's replicas may take to converge on one log position, and how often they are polled.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// An answer on its way.
+/// A response that has not arrived yet.
 pub struct Pending(fen_connection::PendingReply);
 
 impl Pending {
-    /// Waits for the answer.
+    /// Waits for the response.
     ///
     /// # Errors
-    /// A fault of the ledger or the cluster.
+    /// Returns an error if the ledger or the cluster fails.
     pub fn wait(self) -> LoadResult<Reply> {
         let may_be_retried = self.may_be_retried();
         let reply = self.0.wait()?;
         Ok(if may_be_retried { exists_as_created(reply) } else { reply })
     }
 
-    /// The answer, if it comes until `deadline`. It comes once: do not ask again after it.
+    /// Returns the response if it arrives before `deadline`. It is delivered only once: do not call this
+    /// again afterwards.
     ///
     /// # Errors
-    /// As [`Pending::wait`].
+    /// Same as [`Pending::wait`].
     pub fn wait_until(&self, deadline: Instant) -> LoadResult<Option<Reply>> {
         let reply = self.0.wait_until(deadline)?;
         Ok(if self.may_be_retried() { reply.map(exists_as_created) } else { reply })
     }
 
-    /// Whether the command may have been sent more than once.
+    /// Returns whether the command may have been sent more than once.
     fn may_be_retried(&self) -> bool {
         matches!(self.0, fen_connection::PendingReply::Remote(_))
     }
 }
 
-/// Done at an earlier asking is done.
+/// Maps `Exists` to `Created`, because an earlier attempt created the record.
 fn exists_as_created(reply: Reply) -> Reply {
     fn map_statuses<S: PartialEq + Copy>(mut outcomes: Vec<Outcome<S>>, exists: S, created: S) -> Vec<Outcome<S>> {
         for outcome in outcomes.iter_mut().filter(|outcome| outcome.status == exists) {
@@ -86,29 +87,30 @@ fn exists_as_created(reply: Reply) -> Reply {
     }
 }
 
-/// See the module.
+/// A ledger or cluster that load is sent to.
 pub trait Target: Sync {
-    /// The books, by the one interface to them.
+    /// Returns the connection to the ledger.
     fn connection(&self) -> &dyn Connection;
 
-    /// The books' own audit: what it finds is added to `faults`. How many transfers they hold, where they can say.
+    /// Runs the ledger's own audit and appends its findings to `findings`. Returns the number of transfers,
+    /// if it is known.
     ///
     /// # Errors
-    /// A fault of the ledger or the cluster; so with all that follow.
+    /// Returns an error if the ledger or the cluster fails.
     fn audit(&self, findings: &mut Vec<String>) -> LoadResult<Option<u64>>;
 
-    /// Hands over a command without waiting.
+    /// Submits a command without waiting for the response.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the ledger or the cluster fails.
     fn submit(&self, body: Body) -> LoadResult<Pending> {
         Ok(Pending(self.connection().submit(body)?))
     }
 
-    /// Carries out a loan command and waits for the reply.
+    /// Executes a loan command and waits for the reply.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the ledger or the cluster fails.
     fn loan(&self, command: &LoanCommand) -> LoadResult<LoanReply> {
         match self.submit(Body::Loans(command.encode()))?.wait()? {
             Reply::Loans(reply) => Ok(reply),
@@ -124,26 +126,26 @@ pub trait Target: Sync {
         }
     }
 
-    /// Accounts by id.
+    /// Looks up accounts by id.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the ledger or the cluster fails.
     fn accounts(&self, ids: &[AccountId]) -> LoadResult<Vec<Option<Account>>> {
         Ok(self.connection().accounts(ids.to_vec())?)
     }
 
-    /// Transfers by id.
+    /// Looks up transfers by id.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the ledger or the cluster fails.
     fn transfers(&self, ids: &[TransferId]) -> LoadResult<Vec<Option<Transfer>>> {
         Ok(self.connection().transfers(ids.to_vec())?)
     }
 
-    /// How many entries of one account a filter finds.
+    /// Returns the number of an account's entries that match a filter.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the ledger or the cluster fails.
     fn entries(&self, filter: &AccountFilter) -> LoadResult<usize> {
         Ok(self.connection().account_transfers(*filter)?.len())
     }
@@ -167,40 +169,40 @@ impl Target for Ledger {
     }
 }
 
-/// A cluster, over its clients' protocol.
+/// A cluster, accessed through the client protocol.
 pub struct Cluster(Network);
 
 impl Cluster {
-    /// Reaches a cluster by clients that `client` makes.
+    /// Connects to a cluster with clients created by `client`.
     ///
     /// # Errors
-    /// No thread to run on, or what `client` says.
+    /// Returns an error if no thread can be started or if `client` fails.
     pub fn connect(client: &dyn Fn() -> LoadResult<Client>) -> LoadResult<Self> {
         Ok(Self(Network::reach(CONNECTIONS, client)?))
     }
 
-    /// Reaches a cluster of processes of this machine.
+    /// Connects to a cluster of local processes.
     ///
     /// # Errors
-    /// As [`Cluster::reached`], or certificates that cannot be read.
+    /// Same as [`Cluster::connect`], or if the certificates cannot be read.
     pub fn connect_local(processes: &LocalCluster) -> LoadResult<Self> {
         Self::connect(&|| Ok(processes.client()?))
     }
 
-    /// Runs something that waits for the network.
+    /// Runs a future to completion.
     pub(crate) fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
         self.0.block_on(future)
     }
 
-    /// One of the connections, in turn.
+    /// Returns the next connection, round-robin.
     pub(crate) fn client(&self) -> &Client {
         self.0.client()
     }
 
-    /// The node that leads a group.
+    /// Returns the node that leads a group.
     ///
     /// # Errors
-    /// None does, for long.
+    /// Returns an error if the group has no leader within the timeout.
     pub(crate) fn leader(&self, group: u32) -> LoadResult<u64> {
         let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
         loop {
@@ -216,10 +218,10 @@ impl Cluster {
         }
     }
 
-    /// How many shards it has, and how many copies of each it keeps.
+    /// Returns the number of shards and the number of replicas per shard.
     ///
     /// # Errors
-    /// It does not answer, or was not founded.
+    /// Returns an error if the cluster does not respond or is not initialised.
     pub(crate) fn topology(&self) -> LoadResult<(u32, u32)> {
         let status = self.block_on(self.client().status())?;
         let shards = status.groups.iter().filter(|group| group.group > 0);
@@ -233,8 +235,8 @@ impl Cluster {
         }
     }
 
-    /// What all members found when they added their books up: nothing where all is right and every member of a shard
-    /// has the same digest. One that lags behind is waited for.
+    /// Verifies the ledger on all replicas. The reply has no findings if everything is correct and all
+    /// replicas of each shard have the same digest. Waits for lagging replicas.
     pub(crate) fn verify(&self) -> LoadResult<wire::VerifyReply> {
         let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
         loop {
@@ -257,7 +259,8 @@ impl Target for Cluster {
         &self.0
     }
 
-    /// Where transfers cross, each is there in parts: then their number is not told.
+    /// With several shards, a cross-shard transfer is stored in parts, so the number of transfers is not
+    /// returned.
     fn audit(&self, findings: &mut Vec<String>) -> LoadResult<Option<u64>> {
         let reply = self.verify()?;
         findings.extend(reply.faults);

@@ -1,35 +1,35 @@
-//! When answers came: a histogram of how long they took, and a series of how many came when.
+//! Response timing: a latency histogram and a time series of throughput.
 
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
-/// A series has one point for each such stretch of time.
+/// The interval that each point of the time series covers.
 pub const SLICE: Duration = Duration::from_millis(100);
 
-/// An hour: no answer takes longer, or it is counted as this long.
+/// One hour, the maximum recorded latency. Longer ones are clamped to it.
 const MICROSECONDS_MAX: u64 = 3_600_000_000;
 
-/// What happened in one slice of time.
+/// The metrics of one interval of the time series.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct Slice {
-    /// Transfers answered.
+    /// The number of completed transfers.
     pub done: u64,
-    /// The longest that one of these answers took, in microseconds.
+    /// The maximum latency in the interval, in microseconds.
     pub latency_max: u64,
 }
 
-/// The times of many answers.
+/// The latencies and throughput of many responses.
 #[derive(Clone, Debug)]
 pub struct Timing {
     histogram: Histogram<u64>,
     slices: Vec<Slice>,
 }
 
-/// The times of many answers, as another process tells them.
+/// The serialised form of the timing data, exchanged between processes.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct TimingSnapshot {
-    /// Microseconds, and how many answers took so long.
+    /// Pairs of a latency in microseconds and the number of responses with it.
     values: Vec<(u64, u64)>,
     slices: Vec<Slice>,
 }
@@ -42,7 +42,8 @@ impl Default for Timing {
 }
 
 impl Timing {
-    /// An answer for `done` transfers came `at` after the start and took `latency`.
+    /// Records a response for `completed` transfers that arrived `elapsed` after the start with the given
+    /// `latency`.
     pub fn record(&mut self, elapsed: Duration, latency: Duration, completed: u64) {
         let microseconds = u64::try_from(latency.as_micros()).unwrap_or(MICROSECONDS_MAX);
         self.histogram.saturating_record(microseconds);
@@ -55,7 +56,7 @@ impl Timing {
         slice.latency_max = slice.latency_max.max(microseconds);
     }
 
-    /// Adds what another thread saw.
+    /// Merges another thread's measurements.
     pub fn merge(&mut self, other: &Self) {
         self.histogram.add(&other.histogram).expect("the bounds are the same");
         if self.slices.len() < other.slices.len() {
@@ -67,14 +68,14 @@ impl Timing {
         }
     }
 
-    /// To be told to another process.
+    /// Returns the serialisable form, to send to another process.
     pub fn snapshot(&self) -> TimingSnapshot {
         let values = self.histogram.iter_recorded();
         let values = values.map(|value| (value.value_iterated_to(), value.count_at_value())).collect();
         TimingSnapshot { values, slices: self.slices.clone() }
     }
 
-    /// As another process has told it.
+    /// Rebuilds the timing data from the form that another process sent.
     pub fn from_snapshot(snapshot: &TimingSnapshot) -> Self {
         let mut timing = Self { slices: snapshot.slices.clone(), ..Self::default() };
         for (value, count) in &snapshot.values {
@@ -83,7 +84,7 @@ impl Timing {
         timing
     }
 
-    /// Adds what happened later, `after` the start of what is here.
+    /// Appends later measurements that started `after` the start of these.
     pub fn append(&mut self, later: &Self, after: Duration) {
         let shift = usize::try_from(after.as_millis() / SLICE.as_millis()).unwrap_or(0);
         let mut slices = vec![Slice::default(); shift];
@@ -91,12 +92,12 @@ impl Timing {
         self.merge(&Self { histogram: later.histogram.clone(), slices });
     }
 
-    /// How many answers there were.
+    /// Returns the number of responses.
     pub fn count(&self) -> u64 {
         self.histogram.len()
     }
 
-    /// The tail.
+    /// Returns the latency percentiles.
     pub fn latency(&self) -> Latency {
         let at_quantile = |quantile: f64| milliseconds(self.histogram.value_at_quantile(quantile));
         Latency {
@@ -108,18 +109,18 @@ impl Timing {
         }
     }
 
-    /// The slices, in order.
+    /// Returns the intervals in order.
     pub fn slices(&self) -> &[Slice] {
         &self.slices
     }
 
-    /// Transfers answered in each second.
+    /// Returns the number of transfers completed in each second.
     pub fn per_second(&self) -> Vec<u64> {
         self.slices.chunks(10).map(|second| second.iter().map(|slice| slice.done).sum()).collect()
     }
 }
 
-/// Milliseconds, to the microsecond.
+/// Converts microseconds to fractional milliseconds.
 pub fn milliseconds(microseconds: u64) -> f64 {
     Duration::from_micros(microseconds).as_secs_f64() * 1_000.0
 }
@@ -127,15 +128,15 @@ pub fn milliseconds(microseconds: u64) -> f64 {
 /// Latencies in milliseconds.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct Latency {
-    /// Half were at most this.
+    /// The median.
     pub p50: f64,
-    /// Nine in ten.
+    /// The 90th percentile.
     pub p90: f64,
-    /// All but one in a hundred.
+    /// The 99th percentile.
     pub p99: f64,
-    /// All but one in a thousand.
+    /// The 99.9th percentile.
     pub p999: f64,
-    /// The longest.
+    /// The maximum.
     pub max: f64,
 }
 

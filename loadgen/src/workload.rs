@@ -1,7 +1,8 @@
-//! What is sent: accounts, and batches of transfers that are a pure function of a seed and a number.
+//! The generated workload: accounts, and batches of transfers that are a pure function of a seed and a batch
+//! number.
 //!
-//! **Invariants.** Two machines make the same batches from the same [`Workload`], whatever order they make them in;
-//! no batch needs another. Integers only.
+//! **Invariants.** Any two machines generate the same batches from the same [`Workload`], in any order; no
+//! batch depends on another. Only integer arithmetic is used.
 
 use fen_cluster::route::{Home, SLOTS, home};
 use fen_ledger::{
@@ -11,7 +12,7 @@ use fen_ledger::{
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
-/// The ledger of every account: the yuan's ISO 4217 number.
+/// The ledger of every account: the ISO 4217 numeric code of the yuan.
 pub const YUAN: LedgerCode = LedgerCode::new(156);
 
 /// The largest amount of a transfer, in minor units.
@@ -19,27 +20,28 @@ pub const AMOUNT_MAX: u64 = 10_000;
 
 const CODE: Code = Code::new(1);
 
-/// A small fixed generator (xorshift64*), so that a workload is the same on every machine.
+/// A small fixed random number generator (xorshift64*), so that a workload is the same on every machine.
 #[derive(Clone, Debug)]
 pub struct Random(u64);
 
 impl Random {
-    /// Starts at a seed, which must not be zero.
+    /// Creates a generator from a seed, which must not be zero.
     pub fn new(seed: u64) -> Self {
         assert!(seed != 0, "a seed is not zero");
         Self(seed)
     }
 
-    /// The generator of the `number`-th batch under a seed; any two are unrelated.
+    /// Creates the generator for batch `number` under a seed. Generators of different batches are
+    /// independent.
     pub fn for_batch(seed: u64, number: u64) -> Self {
-        // SplitMix64's finisher: neighbouring numbers give distant states.
+        // The SplitMix64 finaliser maps adjacent numbers to distant states.
         let mut state = seed.wrapping_add(number.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
         state = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         state = (state ^ (state >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         Self::new((state ^ (state >> 31)).max(1))
     }
 
-    /// The next 64 bits.
+    /// Returns the next 64 random bits.
     pub fn next_u64(&mut self) -> u64 {
         self.0 ^= self.0 >> 12;
         self.0 ^= self.0 << 25;
@@ -47,23 +49,23 @@ impl Random {
         self.0.wrapping_mul(0x2545_f491_4f6c_dd1d)
     }
 
-    /// A number below `bound`, evenly.
+    /// Returns a uniformly distributed number below `bound`.
     pub fn below(&mut self, bound: u64) -> u64 {
         u64::try_from((u128::from(self.next_u64()) * u128::from(bound)) >> 64).unwrap_or(0)
     }
 }
 
-/// How transfer ids are made.
+/// The scheme for generating transfer ids.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum IdScheme {
-    /// Rising with time, as from UUID version 7.
+    /// Increasing with time, like UUID version 7.
     Time,
     /// Random 128 bits.
     Random,
 }
 
 impl IdScheme {
-    /// The word for it.
+    /// Returns the scheme's name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Time => "time",
@@ -72,19 +74,20 @@ impl IdScheme {
     }
 }
 
-/// How the accounts of a transfer are drawn.
+/// The distribution from which a transfer's accounts are chosen.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum AccountDistribution {
-    /// Each as often as any other.
+    /// All accounts are equally likely.
     Uniform,
-    /// The k-th most popular about 1/k as often as the first (Zipf's law with exponent one). Each octave of ranks,
-    /// 1, 2-3, 4-7 and so on, is drawn equally often, which is the law to within a few hundredths and needs no
-    /// floating point; of a million accounts the hottest bears a twentieth of all debits.
+    /// The k-th most popular account is chosen about 1/k as often as the first (Zipf's law with exponent
+    /// one). Each octave of ranks (1, 2-3, 4-7 and so on) is equally likely, which matches the law to within
+    /// a few percent without floating point. Of a million accounts, the hottest gets a twentieth of all
+    /// debits.
     Zipf,
 }
 
 impl AccountDistribution {
-    /// The word for it.
+    /// Returns the distribution's name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Uniform => "uniform",
@@ -99,7 +102,7 @@ impl AccountDistribution {
                 let octave = random.below(u64::from(accounts.ilog2()) + 1);
                 let rank = (1 << octave) + random.below(1 << octave);
                 if rank <= accounts {
-                    // Neighbours in rank are no neighbours in memory.
+                    // Scatter the ranks so that adjacent ones are not adjacent in memory.
                     break rank.wrapping_mul(2_654_435_761) % accounts;
                 }
             },
@@ -107,50 +110,50 @@ impl AccountDistribution {
     }
 }
 
-/// What a batch is made of.
+/// The mix of transfer kinds in a batch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub enum TransferMix {
-    /// Transfers that post at once.
+    /// Transfers that post immediately.
     Plain,
-    /// Of twenty transfers, four reserve money, one of these reservations staying open; of the others one is posted
-    /// in full, one in part, and one voided.
+    /// Four of every twenty transfers are pending. One of them stays open, one is posted in full, one is
+    /// posted in part and one is voided.
     TwoPhase,
 }
 
-/// What one transfer does.
+/// The kind of a generated transfer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TransferKind {
-    /// It posts.
+    /// Posts immediately.
     Plain,
-    /// It reserves.
+    /// Reserves the amount.
     Pending,
-    /// It posts its amount of the reservation before it, and lets go of the rest.
+    /// Posts its amount from the preceding pending transfer and releases the rest.
     Post {
-        /// What the reservation had reserved.
+        /// The amount of the pending transfer.
         reserved: u64,
     },
-    /// It lets go of the reservation before it.
+    /// Voids the preceding pending transfer.
     Void {
-        /// What the reservation had reserved.
+        /// The amount of the pending transfer.
         reserved: u64,
     },
 }
 
-/// One transfer by its accounts' numbers, before it is a record.
+/// A transfer between account numbers, before conversion to a record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct GeneratedTransfer {
-    /// The number of the account that is debited.
+    /// The number of the debit account.
     pub debit: u64,
-    /// The number of the account that is credited.
+    /// The number of the credit account.
     pub credit: u64,
-    /// In minor units.
+    /// The amount in minor units.
     pub amount: u64,
-    /// What it does.
+    /// The kind of transfer.
     pub kind: TransferKind,
 }
 
 impl GeneratedTransfer {
-    /// A plain order of 1 to [`AMOUNT_MAX`] between two different accounts.
+    /// Generates a plain transfer of 1 to [`AMOUNT_MAX`] between two different accounts.
     pub fn generate(random: &mut Random, hot: AccountDistribution, accounts: u64) -> Self {
         let debit = hot.sample(random, accounts);
         let candidate = hot.sample(random, accounts);
@@ -158,7 +161,7 @@ impl GeneratedTransfer {
         Self { debit, credit, amount: 1 + random.below(AMOUNT_MAX), kind: TransferKind::Plain }
     }
 
-    /// The record. `pending` is the reservation that a post or a void names.
+    /// Builds the record. `pending` is the pending transfer that a post or void refers to.
     pub fn transfer(&self, id: TransferId, pending: TransferId) -> Transfer {
         let plain = Transfer {
             id,
@@ -182,70 +185,70 @@ impl GeneratedTransfer {
     }
 }
 
-/// The id of the `number`-th account, spread over all 128 bits as real customers' ids are.
+/// Returns the id of account `number`, spread over all 128 bits like real customer ids.
 pub fn account_id(number: u64) -> AccountId {
     AccountId::new((u128::from(number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835)) | 1)
 }
 
-/// Account number `number`.
+/// Returns the account record for `number`.
 pub fn account(number: u64) -> Account {
     Account { id: account_id(number), ledger: YUAN, code: CODE, ..Account::default() }
 }
 
-/// Which of the transfers go from one shard to another.
+/// The share of cross-shard transfers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct CrossShardMix {
-    /// How many shards there are; at least two.
+    /// The number of shards, at least two.
     pub shards: u32,
-    /// How many in a hundred cross; the rest stay.
+    /// The percentage of transfers that are cross-shard.
     pub percent: u8,
 }
 
 impl CrossShardMix {
-    /// The shard of an account of a cluster as it is founded: equal runs of slots.
+    /// Returns an account's shard in a newly initialised cluster, where shards own equal slot ranges.
     fn shard_of(self, account: u64) -> u32 {
         let Home::Slot(slot) = home(account_id(account)) else { return 0 };
-        // The k-th shard begins at slot 4,096 k / shards, rounded down.
+        // Shard k starts at slot 4,096 k / shards, rounded down.
         ((u32::from(slot.number()) + 1) * self.shards - 1) / u32::from(SLOTS)
     }
 
-    /// The next account after `credit` that lies where this transfer is to go.
+    /// Returns the first account from `credit` on that is on a suitable shard for this transfer.
     fn pick_credit_account(self, random: &mut Random, debit: u64, credit: u64, accounts: u64, base: u64) -> u64 {
         let is_cross_shard = random.below(100) < u64::from(self.percent);
         let from = self.shard_of(base + debit);
         let mut candidates = (0..accounts).map(|step| (credit + step) % accounts);
         let is_suitable = |pick_credit_account: &u64| *pick_credit_account != debit && (self.shard_of(base + *pick_credit_account) != from) == is_cross_shard;
-        // Of few accounts all may lie on one shard.
+        // With few accounts, all of them may be on one shard.
         candidates.find(is_suitable).unwrap_or(credit)
     }
 }
 
-/// Batches without end, each by its number.
+/// An unbounded sequence of batches, addressed by number.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Workload {
-    /// Not zero.
+    /// The random seed. Must not be zero.
     pub seed: u64,
-    /// At least two.
+    /// The number of accounts, at least two.
     pub accounts: u64,
-    /// Transfers in a batch.
+    /// The number of transfers per batch.
     pub batch: u32,
-    /// How ids are made.
+    /// The id scheme.
     pub ids: IdScheme,
-    /// How accounts are drawn.
+    /// The account distribution.
     pub hot: AccountDistribution,
-    /// What the transfers do.
+    /// The mix of transfer kinds.
     pub kinds: TransferMix,
-    /// What the accounts' numbers are counted from, so that two runs on one cluster have accounts of their own.
+    /// The offset of account numbers, so that two runs on one cluster use separate accounts.
     pub base: u64,
-    /// Which transfers cross; as the accounts' places have it, if nothing is said.
+    /// The share of cross-shard transfers. If unset, it follows from where the accounts are.
     pub crossing: Option<CrossShardMix>,
-    /// How many plain transfers in a hundred are refused, since the payer has no money.
+    /// The percentage of plain transfers that are rejected for insufficient funds.
     pub refused_percent: u8,
 }
 
 impl Workload {
-    /// Account number `number` of this workload: where money is reserved, one account in eight may not be debited
-    /// beyond what it was credited, so that some transfers are refused.
+    /// Returns account `number` of this workload. In a two-phase workload, the debits of one account in eight
+    /// must not exceed its credits, so that some transfers are rejected.
     pub fn account(&self, number: u64) -> Account {
         let is_bounded = self.kinds == TransferMix::TwoPhase && number.is_multiple_of(8);
         let flags = if is_bounded || self.is_unfunded(number) {
@@ -256,35 +259,34 @@ impl Workload {
         Account { flags, ..account(self.base + number) }
     }
 
-    /// The id of its `number`-th account.
+    /// Returns the id of account `number`.
     pub fn account_id(&self, number: u64) -> AccountId {
         account_id(self.base + number)
     }
 
-    /// How many accounts there are: those that pay one another, and the one that has nothing, if transfers are to be
-    /// refused.
+    /// Returns the total number of accounts, including the unfunded one if transfers are to be rejected.
     pub fn account_count(&self) -> u64 {
         self.accounts + u64::from(self.refused_percent > 0)
     }
 
-    /// Nobody ever pays this account, and it may not be overdrawn.
+    /// Returns whether this is the unfunded account, which is never credited and cannot be overdrawn.
     fn is_unfunded(&self, number: u64) -> bool {
         number == self.accounts
     }
 
-    /// The numbers of all accounts, in pieces that one command may hold.
+    /// Returns all account numbers, in ranges that each fit into one command.
     pub fn account_batches(&self) -> impl Iterator<Item = Range<u64>> + use<> {
         let (accounts, step) = (self.account_count(), EVENTS_MAX);
         (0..accounts).step_by(step).map(move |from| from..(from + step as u64).min(accounts))
     }
 
-    /// The orders of a batch, with their ids.
+    /// Returns the generated transfers of a batch, with their ids.
     pub fn generate_batch(&self, number: u64) -> BatchTransfers {
         let random = Random::for_batch(self.seed, number);
         BatchTransfers { workload: *self, number, random, position: 0, previous: None }
     }
 
-    /// The records of a batch.
+    /// Returns the transfer records of a batch.
     pub fn transfers(&self, number: u64) -> Vec<Transfer> {
         let mut pending = TransferId::ZERO;
         self.generate_batch(number)
@@ -299,13 +301,13 @@ impl Workload {
             .collect()
     }
 
-    /// The id of a batch's first transfer: a batch is in the books wholly or not at all.
+    /// Returns the id of a batch's first transfer. A batch is applied atomically.
     pub fn first_id(&self, number: u64) -> TransferId {
         self.generate_batch(number).next().map_or(TransferId::ZERO, |(id, _)| id)
     }
 }
 
-/// The orders of one batch; see [`Workload::orders`].
+/// An iterator over the generated transfers of one batch; see [`Workload::generate_batch`].
 #[derive(Clone, Debug)]
 pub struct BatchTransfers {
     workload: Workload,
@@ -315,8 +317,8 @@ pub struct BatchTransfers {
     previous: Option<GeneratedTransfer>,
 }
 
-/// A UUID of version 7, of a clock on which a thousand are made in a millisecond: milliseconds, a counter within
-/// each, and below them what tells machines apart.
+/// Builds a version 7 UUID for a clock that issues a thousand per millisecond: the millisecond, a counter
+/// within it, then bits that identify the machine.
 fn uuid_v7(sequence: u64, machine: u64) -> u128 {
     let (millisecond, counter) = (u128::from(sequence / 1_000), u128::from(sequence % 1_000));
     (millisecond << 80) | (7 << 76) | (counter << 64) | (2 << 62) | u128::from(machine & (u64::MAX >> 2))

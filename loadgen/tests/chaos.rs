@@ -1,4 +1,4 @@
-//! `fen-chaos` as it is called.
+//! Tests of the `fen-chaos` command line.
 
 use std::process::Command;
 

@@ -1,7 +1,8 @@
-//! Tells `fen` which commit it is built from, and by which profile, for `fen --version` and the reports of `fen bench`.
+//! Embeds the commit and the build profile in `fen`, for `fen --version` and the reports of `fen bench`.
 //!
-//! A release build follows every commit. A build for work does not, as each commit would then build the program and its
-//! tests again: it names the commit of the first build in its folder, and a plus says "or later".
+//! A release build tracks every commit. A development build does not, since each commit would rebuild the
+//! program and its tests. It reports the commit of the first build in its target directory, followed by a
+//! plus that means "or later".
 
 use std::path::Path;
 use std::process::Command;
@@ -12,7 +13,8 @@ fn git(arguments: &[&str]) -> Option<String> {
     (output.status.success() && !text.trim().is_empty()).then(|| text.trim().to_owned())
 }
 
-/// The profile by its name, which is that of the folder in which cargo builds: `PROFILE` has only `release` or `debug`.
+/// Returns the profile name, taken from Cargo's output directory because `PROFILE` is only ever `release` or
+/// `debug`.
 fn profile() -> String {
     let out = std::env::var("OUT_DIR").unwrap_or_default();
     let dir = Path::new(&out).ancestors().skip_while(|dir| !dir.ends_with("build")).nth(1);
@@ -23,10 +25,10 @@ fn profile() -> String {
 fn main() {
     println!("cargo:rerun-if-changed=build.rs");
     println!("cargo:rerun-if-env-changed=FEN_COMMIT");
-    // A package that is built from an archive of the sources can state it.
+    // A package built from a source archive can set the commit explicitly.
     let commit_override = std::env::var("FEN_COMMIT").ok().filter(|commit| !commit.is_empty());
     let is_release = std::env::var("PROFILE").is_ok_and(|profile| profile == "release");
-    // A crate that was unpacked inside of somebody else's repository is not of that repository.
+    // A crate unpacked inside another repository must not report that repository's commit.
     let is_tracked = git(&["ls-files", "build.rs"]).is_some();
     let head = is_tracked.then(|| git(&["rev-parse", "--short=12", "HEAD"])).flatten();
     println!("cargo:rustc-env=FEN_PROFILE={}", profile());
@@ -34,7 +36,7 @@ fn main() {
     let commit = commit_override.or_else(|| head.map(|commit| commit + suffix)).unwrap_or_else(|| "unknown".to_owned());
     println!("cargo:rustc-env=FEN_COMMIT={commit}");
     if is_release && is_tracked {
-        // Every commit and checkout writes a line there.
+        // Every commit and checkout appends a line to this file.
         let log = git(&["rev-parse", "--path-format=absolute", "--git-path", "logs/HEAD"]);
         if let Some(path) = log.filter(|path| Path::new(path).exists()) {
             println!("cargo:rerun-if-changed={path}");

@@ -1,19 +1,20 @@
-//! What cargo tells of the programs of the workspace, read from its messages as far as tests need it: this package has no dependencies.
+//! Parses the parts of cargo's JSON messages that the test runner needs. The parsing is hand-written because
+//! this package has no dependencies.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// A program that cargo has built.
+/// An executable that cargo has built.
 pub(crate) struct Artifact {
-    /// The folder of its package.
+    /// The directory of its package.
     pub(crate) directory: PathBuf,
     pub(crate) name: String,
-    /// Whether it is a program of tests, and no one that tests start.
+    /// Whether it is a test binary, as opposed to a program that tests start.
     pub(crate) is_test: bool,
     pub(crate) program: PathBuf,
 }
 
-/// The text behind a key, the first one of that name.
+/// Returns the string value of the first occurrence of a key.
 fn value<'a>(message: &'a str, key: &str) -> Option<&'a str> {
     let (_, rest) = message.split_once(&format!("\"{key}\":\""))?;
     rest.split('"').next()
@@ -24,10 +25,11 @@ fn package_directory(manifest: &str) -> Option<PathBuf> {
 }
 
 impl Artifact {
-    /// From a line that cargo prints with `--message-format=json`; none, where that tells of no program.
+    /// Parses a line of cargo's `--message-format=json` output. Returns `None` if it describes no executable.
     pub(crate) fn parse(message: &str) -> Option<Self> {
         let program = PathBuf::from(value(message, "executable")?);
-        // Both a target and its profile have a field `test`: whether it has tests, and whether these were built.
+        // Both the target and its profile have a `test` field: whether the target has tests, and whether this
+        // build is of those tests.
         let (_, target) = message.split_once("\"target\":")?;
         let (_, profile) = message.split_once("\"profile\":")?;
         let (profile, _) = profile.split_once('}')?;
@@ -40,7 +42,7 @@ impl Artifact {
     }
 }
 
-/// The programs and examples of each package, by its folder, from what `cargo metadata` prints.
+/// Returns the binaries and examples of each package, by package directory, from `cargo metadata` output.
 pub(crate) fn programs(metadata: &str) -> BTreeSet<(PathBuf, String)> {
     let mut programs = BTreeSet::new();
     for package in metadata.split("{\"name\":").filter(|package| package.contains("\"targets\":[")) {

@@ -1,30 +1,31 @@
-//! Which packages a change touches: those whose files differ from a base, and all that are built from them.
+//! Finds the packages that a change affects: those whose files differ from a base commit, and all their
+//! dependents.
 //!
-//! Dependencies are read from the lines `fen-...` of each `Cargo.toml`. What stands in no package (`docs`, the README, examples) is read
-//! by the tests of `fen`; the tests of `fen-kept` read all sources.
+//! Dependencies are read from the `fen-...` lines of each `Cargo.toml`. Files outside any package (`docs`,
+//! the README, examples) are read by the tests of `fen`; the tests of `fen-kept` read all sources.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// With a change of these, everything is built anew.
+/// Files whose change affects every package.
 const GLOBAL_FILES: &[&str] =
     &["Cargo.toml", "Cargo.lock", "rust-toolchain.toml", "clippy.toml", ".cargo/config.toml"];
 
 /// A package of the workspace.
 #[derive(Default)]
 struct Package {
-    /// From the workspace.
+    /// The path relative to the workspace.
     directory: PathBuf,
     name: String,
-    /// What it is built from.
+    /// The workspace packages that it depends on.
     dependencies: BTreeSet<String>,
-    /// What its tests use besides.
+    /// The additional workspace packages that its tests depend on.
     dev_dependencies: BTreeSet<String>,
 }
 
 impl Package {
-    /// From its `Cargo.toml`; none, where that describes a workspace alone.
+    /// Parses a `Cargo.toml`. Returns `None` if it describes only a workspace.
     fn parse(directory: &Path, text: &str) -> Option<Self> {
         let mut package = Self { directory: directory.to_owned(), ..Self::default() };
         let mut section = "";
@@ -48,7 +49,7 @@ impl Package {
     }
 }
 
-/// The folders of the packages to test after these files have changed.
+/// Returns the directories of the packages to test when these files have changed.
 fn affected<'a>(packages: &'a [Package], files: &[&str]) -> BTreeSet<&'a Path> {
     if files.iter().any(|file| GLOBAL_FILES.contains(file)) {
         return packages.iter().map(|package| &*package.directory).collect();
@@ -59,7 +60,7 @@ fn affected<'a>(packages: &'a [Package], files: &[&str]) -> BTreeSet<&'a Path> {
         nearest.map_or("fen", |package| &package.name)
     };
     let mut rebuilt: BTreeSet<&str> = files.iter().map(owner).collect();
-    // Books of released versions are opened by the program's tests.
+    // The tests of `fen` open the ledgers of released versions.
     if files.iter().any(|file| file.starts_with("compat/")) {
         rebuilt.insert("fen");
     }
@@ -83,7 +84,7 @@ fn affected<'a>(packages: &'a [Package], files: &[&str]) -> BTreeSet<&'a Path> {
     packages.iter().filter(is_affected).map(|package| &*package.directory).collect()
 }
 
-/// What git prints.
+/// Runs git and returns its output.
 fn git(arguments: &[&str]) -> Result<String, ExitCode> {
     let output = crate::command("git").args(arguments).output();
     match output {
@@ -99,7 +100,8 @@ fn git(arguments: &[&str]) -> Result<String, ExitCode> {
     }
 }
 
-/// The folders of the packages to test: what differs from `base`, or from where this branch left `origin/main`.
+/// Returns the directories of the packages to test, based on the changes since `base` or since the merge base
+/// with `origin/main`.
 pub(crate) fn packages(base: Option<&str>) -> Result<BTreeSet<PathBuf>, ExitCode> {
     let base = match base {
         Some(base) => base.to_owned(),

@@ -1,7 +1,8 @@
-//! `cargo xtask check | fix | bless | proto | ...`: one command for each habit, the same on a laptop and in CI.
+//! `cargo xtask check | fix | bless | proto | ...`: one command for each routine task, identical on a laptop
+//! and in CI.
 //!
-//! It only calls cargo (and Python, for tools that read exports), step by step, and stops at the first step that fails. It has no dependency, so that it is
-//! built in a moment.
+//! It only runs cargo (and Python, for tools that read exports) step by step, and stops at the first failure.
+//! It has no dependencies, so it builds quickly.
 
 mod artifacts;
 mod changed;
@@ -61,7 +62,7 @@ usage: cargo xtask test      all tests, as CI runs them
                              each language; --short leaves out the pages that they don't need;
                              --pictures keeps one of every page in target/screenshots, --docs makes those of docs/console.md";
 
-/// One call of cargo.
+/// One cargo invocation.
 struct CargoStep {
     arguments: &'static [&'static str],
     variable: Option<(&'static str, &'static str)>,
@@ -71,7 +72,8 @@ const fn step(arguments: &'static [&'static str]) -> CargoStep {
     CargoStep { arguments, variable: None }
 }
 
-/// Left out is what only compares and exports. One command for all the rest, as each choice of packages would build much anew.
+/// The test command. It excludes only the comparison and export packages. All the rest use one command,
+/// because each different package selection would cause a large rebuild.
 const TEST: &[&str] = &[
     "test",
     "--locked",
@@ -121,7 +123,7 @@ fn lint() -> Result<(), ExitCode> {
     run_steps(LINT)
 }
 
-/// All tests, or those of what has changed.
+/// Runs all tests, or only those affected by changes.
 fn test(arguments: &[String]) -> Result<(), ExitCode> {
     let all = if std::env::var_os("FEN_TEST_FEATURES").is_some() {
         install_kafka_client()?;
@@ -141,8 +143,9 @@ fn test(arguments: &[String]) -> Result<(), ExitCode> {
     }
 }
 
-/// A program, without what `cargo run` says of this one: build scripts that read it, as ring's, would run anew after each change between
-/// `cargo` and `cargo xtask`, and all that stands on them would be built again.
+/// Creates a command without the variables that `cargo run` sets for this package. Otherwise build scripts
+/// that read them, such as ring's, would rerun on every switch between `cargo` and `cargo xtask`, and all
+/// their dependents would be rebuilt.
 fn command(program: &str) -> Command {
     let mut command = Command::new(program);
     let is_package_variable = |name: &OsStr| {
@@ -155,7 +158,7 @@ fn command(program: &str) -> Command {
     command
 }
 
-/// Calls a program and waits for it; what a shell would hear, where it does not end well.
+/// Runs a program to completion. On failure, returns its exit code.
 fn call(
     program: &str,
     arguments: impl IntoIterator<Item = impl AsRef<OsStr>>,
@@ -178,13 +181,14 @@ fn cargo(arguments: &[&str]) -> Result<(), ExitCode> {
     call(env!("CARGO"), arguments, None)
 }
 
-/// Where cargo puts a program that was built for tests.
+/// Returns the path of a program in cargo's debug output directory.
 fn debug_binary(program: &str) -> PathBuf {
     let target_directory = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
     target_directory.join("debug").join(program)
 }
 
-/// The program behind `--program`, or `fen` once cargo has built it with these arguments; and the other arguments.
+/// Returns the program given with `--program`, or else builds `fen` with these cargo arguments. Also returns
+/// the remaining arguments.
 fn program<'a>(arguments: &'a [String], build: &[&str]) -> Result<(PathBuf, Vec<&'a OsStr>), ExitCode> {
     let flag_index = arguments.iter().position(|argument| argument == "--program");
     let specified = flag_index.and_then(|flag_index| arguments.get(flag_index + 1));
@@ -198,7 +202,7 @@ fn program<'a>(arguments: &'a [String], build: &[&str]) -> Result<(PathBuf, Vec<
     Ok((debug_binary("fen"), passthrough))
 }
 
-/// Runs a tool of the workspace, built with optimisation, with the arguments that are not for cargo.
+/// Runs an optimised build of a workspace tool, passing it the arguments that are not for cargo.
 fn tool(package: &str, program: &str, features: &[&str], arguments: &[String]) -> Result<(), ExitCode> {
     let run = ["run", "--profile", "ci", "--locked", "--package", package, "--bin", program];
     let passthrough = arguments.iter().map(String::as_str);
@@ -211,40 +215,40 @@ fn simulate(arguments: &[String]) -> Result<(), ExitCode> {
     tool("fen-sim", "fen-sim", features, arguments)
 }
 
-/// Torments real processes, after building the `fen` that they run.
+/// Builds `fen` and runs the chaos test against real processes.
 fn chaos(arguments: &[String]) -> Result<(), ExitCode> {
     cargo(&["build", "--profile", "ci", "--locked", "--package", "fen", "--bin", "fen"])?;
     tool("fen-loadgen", "fen-chaos", &["--features", "chaos"], arguments)
 }
 
-/// Searches for bytes that bring a decoder down.
+/// Fuzzes the decoders for inputs that crash them.
 fn fuzz(arguments: &[String]) -> Result<(), ExitCode> {
     const FUZZ_DIRECTORY: &str = "cluster/testing/fuzz";
     const CORPUS: &str = "target/fuzz/corpus";
     if !arguments.iter().any(|argument| argument == "--coverage") {
         return tool("fen-fuzz", "fen-fuzz", &[], arguments);
     }
-    // As tests have built it: it only writes some files.
+    // Reuse the test build: this step only writes a few files.
     cargo(&["run", "--locked", "--package", "fen-fuzz", "--", "--seeds", CORPUS])?;
     let seconds = arguments.iter().skip_while(|argument| *argument != "--seconds").nth(1);
     let time = format!("-max_total_time={}", seconds.map_or("600", String::as_str));
     let run =
         ["fuzz", "run", "--fuzz-dir", FUZZ_DIRECTORY, "--features", "libfuzzer", "--dev", "--sanitizer", "none"];
-    // Marks of what code is reached are a matter of the compiler's own, on any release of it. Without more optimisation than
-    // tests have, it is built in a third of the time; there is no unsafe code here that asks for a sanitizer.
+    // Coverage instrumentation is built into every compiler release. At the tests' optimisation level the
+    // build takes a third of the time, and there is no unsafe code here that would need a sanitizer.
     call(env!("CARGO"), run.into_iter().chain(["decoders", CORPUS, "--", &time]), [("RUSTC_BOOTSTRAP", "1")])
 }
 
-/// Installs the tools of others into `target/python`.
+/// Installs third-party Python tools into `target/python`.
 fn install_tools(requirements: &str) -> Result<(), ExitCode> {
-    // CI installs for several checks at the same time.
+    // CI runs the installation for several checks concurrently.
     let lock = std::fs::create_dir_all("target").and_then(|()| std::fs::File::create("target/python.lock"));
     let _lock_guard = lock.and_then(|lock| lock.lock().map(|()| lock));
     call("python3", ["-m", "venv", "target/python"], None)?;
     call("target/python/bin/pip", ["install", "--quiet", "-r", requirements], None)
 }
 
-/// Holds the messages that banks get against their schemas, and lets the libraries of others read them.
+/// Validates the messages sent to banks against their schemas, and parses them with third-party libraries.
 fn check_messages() -> Result<(), ExitCode> {
     install_tools("ledger/banking/payments/check/requirements.txt")?;
     let (program, _) = program(&[], &[])?;
@@ -252,7 +256,7 @@ fn check_messages() -> Result<(), ExitCode> {
     call("target/python/bin/python", check, None)
 }
 
-/// Installs Debian's browser, and Chinese letters for what is printed, where there are none.
+/// Installs Debian's Chromium, and Chinese fonts for printed documents, if they are missing.
 fn install_browser() -> Result<(), ExitCode> {
     let probe = command("chromium").arg("--version").stdout(Stdio::null()).stderr(Stdio::null()).status();
     let has_browser = probe.is_ok_and(|status| status.success());
@@ -264,7 +268,7 @@ fn install_browser() -> Result<(), ExitCode> {
     if missing.is_empty() { Ok(()) } else { install_packages(&missing) }
 }
 
-/// Installs the library by which `fen-relay` speaks to Apache Kafka, where there is none.
+/// Installs the Apache Kafka client library that `fen-relay` uses, if it is missing.
 fn install_kafka_client() -> Result<(), ExitCode> {
     let probe = command("pkg-config").args(["--exists", "rdkafka"]).status();
     if probe.is_ok_and(|status| status.success()) {
@@ -280,7 +284,7 @@ fn install_packages(names: &[&str]) -> Result<(), ExitCode> {
     call("apt-get", install.iter().chain(names), noninteractive)
 }
 
-/// Goes through the console as people do.
+/// Runs the console's browser tests.
 fn test_browser(arguments: &[String]) -> Result<(), ExitCode> {
     if arguments.iter().any(|argument| argument == "--install") {
         install_browser()?;
@@ -296,13 +300,13 @@ fn test_browser(arguments: &[String]) -> Result<(), ExitCode> {
     Ok(())
 }
 
-/// Has the client libraries pay.
+/// Tests payments through the client libraries.
 fn test_clients(arguments: &[String]) -> Result<(), ExitCode> {
     let (program, _) = program(arguments, &[])?;
     call("python3", [OsStr::new("cluster/clients/check.py"), program.as_os_str()], None)
 }
 
-/// Has the relay deliver while what it needs is killed.
+/// Tests the relay's delivery while its dependencies are killed.
 fn test_relay(arguments: &[String]) -> Result<(), ExitCode> {
     install_tools("ops/relay/check/requirements.txt")?;
     if !arguments.iter().any(|argument| argument == "--program") {
@@ -314,7 +318,7 @@ fn test_relay(arguments: &[String]) -> Result<(), ExitCode> {
     call("target/python/bin/python", check, None)
 }
 
-/// Lets the tools of others read what is exported.
+/// Checks that third-party tools can read the exports.
 fn check_exports() -> Result<(), ExitCode> {
     install_tools("ops/export/check/requirements.txt")?;
     cargo(&["build", "--locked", "--package", "fen", "--package", "fen-parquet"])?;
@@ -324,7 +328,7 @@ fn check_exports() -> Result<(), ExitCode> {
     call("target/python/bin/python", check.into_iter().chain(tools), None)
 }
 
-/// Packs one binary; the one of the profile `dist` where none is named.
+/// Packages one binary. Builds it with the `dist` profile unless one is specified.
 fn pack(arguments: &[String]) -> Result<(), ExitCode> {
     let specified = arguments.iter().skip_while(|argument| *argument != "--program").nth(1);
     if specified.is_none() {
@@ -347,7 +351,7 @@ fn pack(arguments: &[String]) -> Result<(), ExitCode> {
     cargo(&run.into_iter().chain(smoke_test_requested.then_some("--try")).collect::<Vec<_>>())
 }
 
-/// Keeps what this release promises: see compat/README.md.
+/// Records this release's compatibility guarantees. See compat/README.md.
 fn record_release(arguments: &[String]) -> Result<(), ExitCode> {
     let Some(version) = arguments.first() else {
         eprintln!("{USAGE}");
@@ -357,9 +361,9 @@ fn record_release(arguments: &[String]) -> Result<(), ExitCode> {
     call("compat/make/release", [version.as_str()], None)
 }
 
-/// Changes the code here and there, and looks whether a test notices.
+/// Runs mutation testing: changes the code and checks that a test fails.
 fn mutate(arguments: &[String]) -> Result<(), ExitCode> {
-    /// Of so many parts a sample is one.
+    /// A sample is one of this many partitions.
     const PARTS: u64 = 100;
     let seed = arguments.iter().skip_while(|argument| *argument != "--seed").nth(1);
     let seed: u64 = seed.and_then(|seed| seed.parse().ok()).unwrap_or_else(|| u64::from(std::process::id()));
@@ -374,7 +378,7 @@ fn mutate(arguments: &[String]) -> Result<(), ExitCode> {
     cargo(&all.into_iter().chain(["--sharding", "round-robin", "--shard", &part]).collect::<Vec<_>>())
 }
 
-/// Plants faults that cost a bank money, and looks who notices.
+/// Injects bugs that would cost a bank money, and reports which checks detect them.
 fn inject_bugs(arguments: &[String]) -> Result<(), ExitCode> {
     let passthrough = arguments.iter().map(OsStr::new);
     call("python3", [OsStr::new("ledger/testing/model/planted/planted.py")].into_iter().chain(passthrough), None)

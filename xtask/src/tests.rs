@@ -1,7 +1,8 @@
-//! All tests: built by one call of cargo, and run up to three programs at a time, as many of them wait for disks, clocks and processes.
+//! Builds all tests with one cargo invocation and runs up to three test binaries at a time, because many of
+//! them wait for disks, clocks and processes.
 //!
-//! Each program has its package's folder and `CARGO_MANIFEST_DIR`, as cargo gives it. Its output is printed when it ends, so that two
-//! don't mix. All are run, whatever fails.
+//! As under cargo, each binary runs in its package directory with `CARGO_MANIFEST_DIR` set. Its output is
+//! printed when it exits, so outputs do not interleave. All binaries run, even after a failure.
 
 use crate::artifacts::{Artifact, programs};
 use std::collections::BTreeSet;
@@ -11,9 +12,9 @@ use std::process::{Command, ExitCode, Stdio};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-/// Builds with these arguments of cargo, and runs what was built, and the examples of the documentation. Where `only` names folders of
-/// packages, no other tests are run: all are built, as fewer packages would ask for other features of what they share, and what has not
-/// changed is there already.
+/// Builds with these cargo arguments, then runs the test binaries and the doctests. If `only` lists package
+/// directories, only their tests run. All packages are still built, because a subset would enable different
+/// features of shared dependencies, and unchanged packages are already cached.
 pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Result<(), ExitCode> {
     let queue = Queue::default();
     let worker = |kind| {
@@ -37,8 +38,8 @@ pub(crate) fn run(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>) -> Resul
     built.and(if failed.is_empty() { Ok(()) } else { Err(ExitCode::FAILURE) })
 }
 
-/// Programs that start nodes hold elections when others take their processor: these run one after the other, as soon as each is built,
-/// and all else beside them at a lower priority.
+/// The scheduling class of a test binary. Binaries that start nodes trigger elections when starved of CPU, so
+/// they run one at a time, as soon as each is built. All others run concurrently at a lower priority.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Kind {
     Cluster,
@@ -52,7 +53,7 @@ impl Kind {
     }
 }
 
-/// Test programs that wait to be run.
+/// Test binaries waiting to run.
 #[derive(Default)]
 struct Queue {
     state: Mutex<QueueState>,
@@ -61,9 +62,9 @@ struct Queue {
 
 #[derive(Default)]
 struct QueueState {
-    /// Those whose package has all programs that they may start.
+    /// Tests whose package has built every program that they may start.
     ready: Vec<Artifact>,
-    /// Whether no more will come.
+    /// Whether all tests have been queued.
     is_closed: bool,
     failed: Vec<PathBuf>,
 }
@@ -78,7 +79,7 @@ impl Queue {
         self.changed.notify_all();
     }
 
-    /// All is built; or nothing more is to be run, as something can't be.
+    /// Closes the queue. If the build failed, the queued tests are discarded.
     fn close(&self, is_built: bool) {
         let mut state = self.state();
         state.is_closed = true;
@@ -88,7 +89,7 @@ impl Queue {
         self.changed.notify_all();
     }
 
-    /// The next one of a kind, once there is one.
+    /// Waits for the next test binary of this kind.
     fn next(&self, kind: Kind) -> Option<Artifact> {
         let mut state = self.state();
         loop {
@@ -102,7 +103,7 @@ impl Queue {
         }
     }
 
-    /// Runs one, and notes whether it failed.
+    /// Runs a test binary and records whether it failed.
     fn run(&self, test: &Artifact, kind: Kind) {
         if !passes(test, kind == Kind::Other) {
             self.state().failed.push(test.program.clone());
@@ -110,13 +111,13 @@ impl Queue {
     }
 }
 
-/// Whether a program tests one of these packages.
+/// Returns whether a test binary belongs to one of these packages.
 fn belongs_to(test: &Artifact, packages: &BTreeSet<PathBuf>) -> bool {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap_or(Path::new(""));
     packages.iter().any(|package| workspace.join(package) == test.directory)
 }
 
-/// Has cargo build all tests, and hands each over once its package has the programs that it may start.
+/// Builds all tests and queues each one once its package has built the programs that it may start.
 fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &Queue) -> Result<(), ExitCode> {
     let spawn_error = |error: std::io::Error| {
         eprintln!("cargo cannot be run: {error}");
@@ -163,7 +164,7 @@ fn passes(test: &Artifact, is_low_priority: bool) -> bool {
     let name = program.file_name().unwrap_or_default().to_string_lossy();
     let header = format!("\n     Ran {name} of {} in {} s\n", directory.display(), started_at.elapsed().as_secs());
     let report = [header.as_bytes(), &output.stdout, &output.stderr].concat();
-    // Who closed it reads no more; the outcome counts all the same.
+    // Ignore a closed stdout; the test result still counts.
     drop(out.write_all(&report).and_then(|()| out.flush()));
     output.status.success()
 }

@@ -1,7 +1,8 @@
-//! The same day-end on PostgreSQL: the loans of [`fen_loadgen::loans`], a thirtieth of them due on each day.
+//! Runs the same day-end on PostgreSQL, with the loans of [`fen_loadgen::loans`], a thirtieth of which fall
+//! due on each day.
 //!
-//! **Invariants.** What is collected over the days measured is, to the fen, what the borrowers owe by a reckoning of
-//! its own; otherwise there is no figure.
+//! **Invariants.** The amount collected over the measured days must equal, to the fen, an independent
+//! calculation of what the borrowers owe. Otherwise no result is reported.
 
 use crate::error::{Error, CompareResult};
 use crate::server::Server;
@@ -14,10 +15,10 @@ use uuid::Uuid;
 
 const LOANS: &str = include_str!("../sql/loans.sql");
 
-/// The days closed while the clock runs.
+/// Number of day-ends that are timed.
 const MEASURED_DAYS: u64 = 15;
 
-/// The median close of a day.
+/// Returns the median duration of a day-end.
 pub(crate) fn run(server: &Server, borrowers: &Borrowers) -> CompareResult<Duration> {
     let mut client = server.connect()?;
     client.batch_execute(BANK)?;
@@ -50,7 +51,7 @@ fn load(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
         let debits = if Borrowers::is_unfunded(number) { principal } else { 0 };
         writeln!(rows, "{id}\t156\t2\t1\t{debits}\t{principal}").map_err(write_error)?;
     }
-    // The bank's own accounts, and the shop where the poor spent their money.
+    // The bank's own accounts, and the shop at which the defaulting borrowers spent their money.
     for (number, debits, credits) in [(1, lent, 0), (2, 0, 0), (3, 0, 0), (4, 0, spent)] {
         let id = Uuid::from_u128((u128::from(u64::MAX) << 64) | number);
         writeln!(rows, "{id}\t156\t3\t0\t{debits}\t{credits}").map_err(write_error)?;
@@ -73,7 +74,7 @@ fn load(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
     Ok(())
 }
 
-/// Whether what was collected is what was owed.
+/// Checks that the amount collected equals the amount owed.
 fn check(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
     let due = (0..borrowers.count).filter(|number| Borrowers::day(*number) < MEASURED_DAYS.min(DUE_DAYS));
     let (mut owed, mut expected_overdue) = (0, 0);

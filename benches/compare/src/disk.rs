@@ -1,20 +1,21 @@
-//! Waits for the disk between two runs: one that begins while the other program's files are still written back is half as fast.
+//! Waits for the disk to become idle between runs. A run that starts while the other program's files are
+//! still being written back is half as fast.
 
 use std::time::Duration;
 
-/// The disk has settled when the machine writes less than this within a look.
+/// The disk is idle when the machine writes less than this in one polling interval.
 const IDLE_KIB: u64 = 1 << 10;
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
-/// On a machine that never comes to rest, a run begins after so many looks.
+/// Number of polls after which a run starts even if the disk is never idle.
 const POLLS_MAX: u32 = 30;
 
-/// What the machine has written to its disks since it was started.
+/// Returns the amount that the machine has written to its disks since boot.
 fn written_kib() -> Option<u64> {
     let counters = std::fs::read_to_string("/proc/vmstat").ok()?;
     counters.lines().find_map(|line| line.strip_prefix("pgpgout "))?.parse().ok()
 }
 
-/// Has all that waits written, and comes back when nothing more is.
+/// Flushes all pending writes and returns once the disk is idle.
 pub(crate) fn wait_until_idle() {
     rustix::fs::sync();
     for _poll in 0..POLLS_MAX {

@@ -1,28 +1,28 @@
-//! Why a comparison ended.
+//! Errors that abort a comparison.
 
 use thiserror::Error;
 
-/// See the variants.
+/// An error that aborts a comparison.
 #[derive(Error, Debug)]
 pub(crate) enum Error {
-    /// The load generator's.
+    /// The load generator failed.
     #[error(transparent)]
     Load(#[from] fen_loadgen::LoadError),
-    /// PostgreSQL refused something.
+    /// PostgreSQL returned an error.
     #[error("PostgreSQL: {}", server_message(.0))]
     Postgres(#[from] postgres::Error),
-    /// PostgreSQL does not start.
+    /// PostgreSQL failed to start.
     #[error("{0}")]
     Server(String),
-    /// A side's books are wrong, so there is nothing to compare.
+    /// One side's ledger failed verification, so there is nothing to compare.
     #[error("{0}")]
     Verification(String),
 }
 
-/// What a step comes to.
+/// The result of a comparison step.
 pub(crate) type CompareResult<T> = Result<T, Error>;
 
-/// The server's own words, where it has some.
+/// Returns the server's own error message, if there is one.
 fn server_message(error: &postgres::Error) -> String {
     error.as_db_error().map_or_else(|| error.to_string(), ToString::to_string)
 }

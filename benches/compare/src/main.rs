@@ -1,10 +1,11 @@
-//! `fen-compare`: the same transfers and the same day-end on PostgreSQL and on Fen, in one run on one machine; or the same
-//! transfers on TigerBeetle and on Fen.
+//! `fen-compare` runs the same transfers and the same day-end on PostgreSQL and on Fen, in one run on one
+//! machine, or the same transfers on TigerBeetle and on Fen.
 //!
-//! Rounds alternate, so that what else goes on hits both; medians are compared, and the lowest and highest are shown.
-//! Both sides are durable before they answer, both are checked afterwards, and a side whose books are wrong ends the
-//! run without a figure. Deliberately absent: a replicated PostgreSQL, and the network between client and server (it
-//! is reached through a socket of the machine, Fen through a call).
+//! Rounds alternate, so that background load affects both sides. The medians are compared, and the minimum
+//! and maximum are shown. Both sides are durable before they reply and are verified afterwards; if a side's
+//! ledger is wrong, the run ends without a result. Not measured, by design: a replicated PostgreSQL, and the
+//! network between client and server (PostgreSQL is reached through a local socket, Fen through a function
+//! call).
 
 mod day_end;
 mod disk;
@@ -83,14 +84,14 @@ enum Benchmark {
     DayEnd,
 }
 
-/// One question's answers.
+/// The results of one benchmark on both sides.
 #[derive(Serialize, Debug)]
 struct Comparison {
     question: &'static str,
     unit: &'static str,
     fen: Spread,
     postgresql: Spread,
-    /// How many times better Fen is, by the medians.
+    /// Fen's speed-up, as the ratio of the medians.
     ratio: f64,
 }
 
@@ -205,7 +206,7 @@ impl Benchmark {
     }
 
     fn measure_fen(self, arguments: &Arguments) -> CompareResult<f64> {
-        // One replica runs in this process: no other program is started.
+        // A single replica runs in this process, so no other program is started.
         let host = RunHost { program: Path::new("fen"), external: None };
         let report = scenario::run(&self.plan(arguments), host, &NoProgress)?;
         if !report.verified {

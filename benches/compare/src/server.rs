@@ -1,8 +1,9 @@
-//! A PostgreSQL server of this run's own: found, made, started with stated settings, and gone with the run.
+//! A PostgreSQL server dedicated to this run: located, initialised, started with fixed settings, and stopped
+//! when the run ends.
 //!
-//! **Invariants.** It listens on a socket in a directory of its own, never on the network; it is durable (`fsync`,
-//! `synchronous_commit` and `full_page_writes` are on); it is stopped by its own process id. It never runs as root:
-//! started by root, it gets the user that Debian's package makes for it.
+//! **Invariants.** It listens on a socket in its own directory, never on the network. It is durable (`fsync`,
+//! `synchronous_commit` and `full_page_writes` are on). It is stopped by its own process id. It never runs as
+//! root: when started by root, it runs as the user that Debian's package creates for it.
 
 use crate::error::{Error, CompareResult};
 use postgres::{Client, Config, NoTls};
@@ -14,7 +15,7 @@ use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use tempfile::TempDir;
 
-/// How the server is set; printed with every result.
+/// The server's settings, which are printed with every result.
 pub(crate) const SETTINGS: &[(&str, &str)] = &[
     ("listen_addresses", ""),
     ("fsync", "on"),
@@ -28,13 +29,14 @@ pub(crate) const SETTINGS: &[(&str, &str)] = &[
     ("jit", "off"),
 ];
 
-/// How long it may take to be there.
+/// The timeout for the server to start.
 const START_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Where Debian's packages put each major version.
+/// The directory in which Debian's packages install each major version.
 const DEBIAN_POSTGRESQL_DIR: &str = "/usr/lib/postgresql";
 
-/// The folder with `initdb` and `postgres`: that of `$PATH`, else the newest of Debian's packages.
+/// Returns the directory containing `initdb` and `postgres`: the one on `$PATH`, or else that of the newest
+/// Debian package.
 pub(crate) fn bin_dir() -> Option<PathBuf> {
     let on_path = std::env::var_os("PATH")
         .map(|path| std::env::split_paths(&path).collect::<Vec<_>>())
@@ -57,18 +59,18 @@ pub(crate) struct Server {
     process: Child,
     socket: TempDir,
     user: String,
-    /// What it calls itself.
+    /// The version that the server reports.
     pub(crate) version: String,
 }
 
-/// A user by the system's list.
+/// A system user.
 #[derive(Clone, Debug)]
 struct User {
     name: String,
     ids: Option<(u32, u32)>,
 }
 
-/// The user that the server runs as: the one who runs this, unless that is root.
+/// Returns the user that the server runs as: the current user, unless that is root.
 fn user() -> CompareResult<User> {
     if !rustix::process::geteuid().is_root() {
         let name = std::env::var("USER").unwrap_or_else(|_| "bank".to_owned());
@@ -110,14 +112,14 @@ impl User {
 }
 
 impl Server {
-    /// Makes a database in `place`, which must be an empty directory, and starts it.
+    /// Initialises a database in the given directory, which must be empty, and starts the server.
     ///
     /// # Errors
-    /// The server's own words where it does not start.
+    /// Returns the server's own error message if it fails to start.
     pub(crate) fn start(bin_dir: &Path, data_dir: &Path) -> CompareResult<Self> {
         let user = user()?;
         user.take_ownership(data_dir)?;
-        // A socket's path is short by law (107 bytes).
+        // A socket path is limited to 107 bytes.
         let socket = tempfile::Builder::new()
             .prefix("fen-compare-")
             .tempdir()
@@ -147,7 +149,7 @@ impl Server {
         Ok(server)
     }
 
-    /// Waits until it answers, and asks for its name.
+    /// Waits until the server accepts connections and returns its version.
     fn wait(&mut self) -> CompareResult<String> {
         let deadline = Instant::now() + START_TIMEOUT;
         loop {
@@ -162,10 +164,10 @@ impl Server {
         }
     }
 
-    /// A connection.
+    /// Opens a connection.
     ///
     /// # Errors
-    /// It is not there.
+    /// Returns an error if the server is unreachable.
     pub(crate) fn connect(&self) -> CompareResult<Client> {
         Ok(Config::new().host_path(self.socket.path()).user("bank").dbname("postgres").connect(NoTls)?)
     }
@@ -173,7 +175,7 @@ impl Server {
 
 impl Drop for Server {
     fn drop(&mut self) {
-        // "Fast shutdown": sessions are cut, what is committed is kept.
+        // "Fast shutdown": sessions are terminated and committed data is preserved.
         if let Ok(id) = i32::try_from(self.process.id())
             && let Some(id) = Pid::from_raw(id)
         {

@@ -1,8 +1,8 @@
-//! The same work on TigerBeetle, by its own `benchmark`, and on Fen.
+//! Runs the same workloads on TigerBeetle, through its own `benchmark` command, and on Fen.
 //!
-//! The program is one that somebody built elsewhere; nothing of it is kept. Each run has data files of its own, listens on
-//! loopback, and ends its replicas by their process ids. Both sides get the same number of accounts, transfers and clients; both are
-//! durable before they answer.
+//! The TigerBeetle binary is built separately, and nothing of it is stored here. Each run has its own data
+//! files, listens on loopback, and stops its replicas by process id. Both sides get the same number of
+//! accounts, transfers and clients, and both are durable before they reply.
 
 use crate::Spread;
 use crate::disk;
@@ -18,21 +18,21 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-/// Replicas where there are several.
+/// Number of replicas in the replicated workloads.
 const REPLICAS: u16 = 3;
 
-/// What both programs do.
+/// A workload that both programs run.
 #[derive(Clone, Copy, Debug)]
 struct BenchWorkload {
     name: &'static str,
     replicas: u16,
     accounts: u64,
-    /// So many of a thousand that were asked for.
+    /// The share of the requested transfers to run, per thousand.
     transfers_per_mille: u64,
     batch: u32,
     clients: u32,
     ids: IdScheme,
-    /// How many times better Fen is to be.
+    /// Fen's target speed-up.
     target_ratio: f64,
 }
 
@@ -65,7 +65,7 @@ const BASELINE: BenchWorkload = BenchWorkload {
     target_ratio: 12.0,
 };
 
-/// What a run of one side came to.
+/// The measurements of one run on one side.
 struct Measurement {
     per_second: f64,
     p99_ms: f64,
@@ -78,23 +78,23 @@ struct TigerBeetleComparison {
     fen_p99_ms: Spread,
     tigerbeetle: Spread,
     tigerbeetle_p99_ms: Spread,
-    /// How many times more Fen does, in each round.
+    /// Fen's throughput relative to TigerBeetle's, per round.
     ratio: Spread,
     aim: f64,
 }
 
-/// What is asked for.
+/// The options of the comparison.
 pub(crate) struct CompareOptions<'a> {
-    /// TigerBeetle.
+    /// The path of the TigerBeetle binary.
     pub(crate) program: &'a Path,
-    /// `fen`, of which nodes are started.
+    /// The path of the `fen` binary, used to start nodes.
     pub(crate) fen: &'a Path,
     pub(crate) rounds: u16,
     pub(crate) transfers: u64,
     pub(crate) json: bool,
 }
 
-/// Runs all of it by turns, and prints it.
+/// Runs all workloads, alternating between the sides, and prints the results.
 pub(crate) fn compare(options: &CompareOptions<'_>) -> CompareResult<()> {
     let version = stdout_of(Command::new(options.program).arg("version"))?;
     let mut results = Vec::new();
@@ -206,7 +206,7 @@ impl BenchWorkload {
     }
 }
 
-/// Replicas of TigerBeetle, stopped with this.
+/// A TigerBeetle cluster, stopped on drop.
 struct Cluster {
     addresses: String,
     replicas: Vec<Child>,
@@ -215,7 +215,7 @@ struct Cluster {
 impl Cluster {
     fn start(program: &Path, dir: &Path, replicas: u16) -> CompareResult<Self> {
         let start_error = |error: std::io::Error| Error::Server(format!("{}: {error}", program.display()));
-        // Held together, so that they differ; free again before the replicas take them.
+        // Bind all ports at once so that they differ, then release them before the replicas start.
         let listeners: Vec<TcpListener> = (0..replicas)
             .map(|_| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))
             .collect::<Result<_, _>>()
@@ -250,14 +250,14 @@ impl Cluster {
 impl Drop for Cluster {
     fn drop(&mut self) {
         for replica in &mut self.replicas {
-            // One that has ended by itself is gone all the same.
+            // Ignore errors: a replica that has already exited is stopped too.
             let _ = replica.kill();
             let _ = replica.wait();
         }
     }
 }
 
-/// What a program says when it has ended well.
+/// Runs a command and returns its standard output if it succeeds.
 fn stdout_of(command: &mut Command) -> CompareResult<String> {
     let name = command.get_program().to_string_lossy().into_owned();
     let output = command.stdin(Stdio::null()).output();
@@ -269,7 +269,7 @@ fn stdout_of(command: &mut Command) -> CompareResult<String> {
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
-/// The rate and the 99th percentile of its `benchmark`.
+/// Parses the throughput and 99th percentile latency from the output of `benchmark`.
 fn parse_benchmark_output(output: &str) -> CompareResult<Measurement> {
     let number = |label: &str| {
         let line = output.lines().find_map(|line| line.trim().strip_prefix(label))?;

@@ -1,7 +1,7 @@
-//! The same transfers on PostgreSQL: in batches, or one by one from many clients.
+//! Runs the same transfers on PostgreSQL, in batches or one by one from many clients.
 //!
-//! **Invariants.** Batch `n` is the one that Fen gets, from the same workload. A run counts only if the books hold as
-//! many transfers as were answered, and debits and credits agree.
+//! **Invariants.** Batch `n` is the same one that Fen gets, from the same workload. A run counts only if the
+//! database holds as many transfers as were acknowledged, and debits equal credits.
 
 use crate::error::{Error, CompareResult};
 use crate::server::Server;
@@ -12,10 +12,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 use uuid::Uuid;
 
-/// The tables and functions of accounts and transfers.
+/// The tables and functions for accounts and transfers.
 pub(crate) const BANK: &str = include_str!("../sql/bank.sql");
 
-/// Transfers a second, measured on books that hold them all.
+/// Returns the transfers per second, after verifying that the database holds all of them.
 pub(crate) fn run(server: &Server, workload: &Workload, batches: u64, clients: u32) -> CompareResult<f64> {
     let mut client = server.connect()?;
     client.batch_execute(BANK)?;
@@ -41,9 +41,9 @@ pub(crate) fn run(server: &Server, workload: &Workload, batches: u64, clients: u
     Ok(done / elapsed.as_secs_f64())
 }
 
-/// Leaves nothing of the loading to be done while the clock runs.
+/// Finishes all background work from loading, so that none of it is timed.
 pub(crate) fn vacuum_and_checkpoint(client: &mut Client) -> CompareResult<()> {
-    // Each by itself: a vacuum runs in no transaction with others.
+    // Separate statements: a vacuum cannot run inside a transaction.
     client.batch_execute("vacuum analyze")?;
     client.batch_execute("checkpoint")?;
     Ok(())
@@ -91,7 +91,7 @@ fn send(mut client: Client, workload: &Workload, next: &AtomicU64, batches: u64)
     }
 }
 
-/// Whether the books hold what was answered.
+/// Checks that the database holds all acknowledged transfers.
 pub(crate) fn check(client: &mut Client, transfers: u64) -> CompareResult<()> {
     let row = client.query_one(
         "select (select count(*) from transfer), sum(debits)::text, sum(credits)::text from account",

@@ -1,10 +1,12 @@
-//! Keeps what the benches measured, and holds a later run against it.
+//! Saves benchmark results as baselines and compares a later run with them.
 //!
-//! `cargo bench -p fen-benches` leaves an estimate for each bench in criterion's folder. `keep` writes their medians
-//! with the machine and the commit to `benches/baselines.json`, which is committed; `compare` prints each against
-//! what was kept. Rates of two machines do not compare: the machine is printed for that reason.
+//! `cargo bench -p fen-benches` leaves an estimate for each benchmark in criterion's directory. `keep` writes
+//! their medians, with the machine and the commit, to `benches/baselines.json`, which is committed. `compare`
+//! prints each result next to its baseline. The machine is printed because results from different machines
+//! are not comparable.
 //!
-//! Deliberately absent: a verdict. A shared machine moves by tenths from one hour to the next.
+//! There is deliberately no pass or fail: results on a shared machine vary by tens of per cent from one hour
+//! to the next.
 
 use fen_loadgen::charts::short;
 use fen_loadgen::machine::Machine;
@@ -18,16 +20,16 @@ const USAGE: &str = "usage: cargo bench -p fen-benches
        cargo run --release -p fen-benches --bin fen-baselines -- compare   against benches/baselines.json
        cargo run --release -p fen-benches --bin fen-baselines -- keep      writes it";
 
-/// What is kept.
+/// A set of baselines.
 #[derive(Serialize, Deserialize, Debug)]
 struct Baselines {
     commit: String,
     machine: Machine,
-    /// Nanoseconds of one iteration, by the bench's name.
+    /// Nanoseconds per iteration, by benchmark name.
     median_ns: BTreeMap<String, f64>,
 }
 
-/// The file with an estimate, as far as it matters here.
+/// The relevant part of criterion's estimates file.
 #[derive(Deserialize)]
 struct Estimates {
     median: Median,
@@ -48,7 +50,7 @@ fn json<T: for<'a> Deserialize<'a>>(path: &Path) -> Result<T, String> {
     serde_json::from_str(&text).map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// Adds the newest estimate of every bench in a folder of criterion's and those below it.
+/// Adds the newest estimate of every benchmark in a criterion directory and its subdirectories.
 fn collect(dir: &Path, into: &mut BTreeMap<String, f64>) -> Result<(), String> {
     let newest = dir.join("new");
     if newest.join("estimates.json").is_file() {

@@ -1,21 +1,21 @@
-//! How long the audit trail takes to answer who did something about one customer in a year.
+//! Measures how long the audit trail takes to list who accessed one customer during a year.
 //!
-//! `FEN_AUDIT_LINES` says how many lines are written for it, on a disk that has room for 270 bytes each: a hundred million take some minutes. The aim
-//! is less than a second.
+//! `FEN_AUDIT_LINES` sets the number of lines written, each needing 270 bytes of disk space. A hundred
+//! million take a few minutes. The target is less than a second.
 
 use criterion::{Criterion, criterion_group, criterion_main};
 use fen_access::audit::{AuditEntry, AuditFileLimits, AuditLog, AuditQuery};
 use std::hint::black_box;
 use std::path::Path;
 
-/// Where nobody says.
+/// The default number of lines.
 const DEFAULT_LINES: u64 = 1_000_000;
-/// The first of January 2026, and how long the year is.
+/// The start of 1 January 2026, and the length of the year.
 const START_MS: u64 = 1_767_225_600_000;
 const YEAR_MS: u64 = 365 * 86_400_000;
-/// Customers who are looked at in turn.
+/// Number of customers, accessed in rotation.
 const CUSTOMERS: u64 = 250_000;
-/// Lines between two waits for the disk, so that none is lost because it came too fast.
+/// Number of lines between two waits for the disk, so that none is dropped because the queue overflows.
 const FLUSH_INTERVAL_LINES: u64 = 10_000;
 
 fn write_audit_log(dir: &Path, lines: u64) -> AuditLog {

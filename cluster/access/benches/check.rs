@@ -1,5 +1,6 @@
-//! What judging costs a payment: one alone, and a full batch of 8,189. Each is judged by the gateway, and once more by every replica
-//! from its log. The aim is less than 1 % of what a transfer costs all nodes together (`docs/benchmarks.md`).
+//! Measures the cost of authorising a single payment and a full batch of 8,189. Each is authorised by the
+//! gateway, and again by every replica when applying its log. The target is less than 1 % of a transfer's
+//! total cost on all nodes (`docs/benchmarks.md`).
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use fen_access::access::AccessCommand;
@@ -9,10 +10,10 @@ use std::hint::black_box;
 
 const BATCH: usize = 8_189;
 
-/// A transfer as it lies in a frame: its amount from byte 48 on, its ledger from byte 112 on.
+/// A transfer as laid out in a frame: its amount starts at byte 48 and its ledger at byte 112.
 type Record = [u8; 128];
 
-/// A bank with a thousand clerks, of whom the last one has this scope.
+/// Creates a bank with a thousand tellers, the last of whom is returned and has this scope.
 fn bank(scope: &Scope) -> (Access, Principal) {
     let mut access = Access::default();
     let teller = |number: usize| -> Principal { format!("clerk-{number}").parse().expect("a name") };

@@ -1,14 +1,17 @@
-//! What the directory keeps: who was given which role and by whom, whether grants are in force, and what waits for a second
-//! person.
+//! The access control state in the cluster directory: who was granted which role and by whom, whether grants
+//! are enforced, and which proposals await maker-checker approval.
 //!
-//! **Invariants.** It changes by [`AccessChange`] alone; time is part of a change, so every member makes the same of it.
-//! Nothing is deleted from the list of grants: one that was revoked says so, and who did what may be looked up for any past
-//! moment. Once grants are in force there are two security officers at any time, and grants change by
-//! [proposals](crate::proposal) that another one has released.
+//! **Invariants.** The state changes only through [`AccessChange`]. Each change carries its own time, so
+//! every replica applies it identically. Grants are never deleted: a revoked grant is marked as such, so that
+//! permissions can be looked up for any point in the past. Once grants are enforced, there are always at
+//! least two security officers, and grants change only through [proposals](crate::proposal) approved by a
+//! second officer.
 //!
-//! Shards judge by the same grants: [`Access::update`] tells what a shard's log lacks of them, in the order of the changes.
+//! Shards authorise with the same grants. [`Access::update`] returns the changes that a shard's log is
+//! missing, in order.
 //!
-//! Limits: [`GRANTS_MAX`] grants, revoked ones counted; 65,000 principals, [`SCOPE_MAX`] ledgers and products for a grant.
+//! Limits: [`GRANTS_MAX`] grants, including revoked ones; 65,000 principals; [`SCOPE_MAX`] ledgers and
+//! products per grant.
 
 use crate::check::{ApprovalRole, PermissionTable, EffectivePermissions, Rejection, EventAttributes};
 pub use crate::grant::{AccessCommand, Grant, Scope};
@@ -20,32 +23,33 @@ use crate::shard_grants::{Entitlement, HeldRole, Update};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Grants that a cluster keeps, revoked ones counted, at most.
+/// Maximum number of grants in a cluster, including revoked ones.
 pub const GRANTS_MAX: usize = 65_536;
-/// Ledgers and products that one grant names, at most: all that somebody may do fits one entry of a shard's log.
+/// Maximum number of ledgers and products in one grant, so that all of a principal's permissions fit in one
+/// entry of a shard's log.
 pub const SCOPE_MAX: usize = 256;
-/// How long the entry of a shard's log is that tells several grants, about.
+/// The approximate size of a shard log entry that carries several grants.
 const UPDATE_BYTES: usize = 32 << 10;
-/// Bytes of all lists of revoked certificates, at most: some ten thousand certificates.
+/// Maximum total size of the certificate revocation lists, in bytes: roughly ten thousand certificates.
 pub const REVOCATION_LISTS_BYTES_MAX: usize = 1 << 20;
-/// Principals, at most.
+/// Maximum number of principals.
 const PRINCIPALS_MAX: usize = 65_000;
-/// Security officers that there must be before grants come into force, and ever after.
+/// Minimum number of security officers, both to start enforcing grants and from then on.
 pub const OFFICERS_MIN: usize = 2;
 
-/// How strictly grants are taken.
+/// How strictly grants are enforced.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Mode {
-    /// There are none: every caller who is let in may do everything.
+    /// There are no grants: every authenticated caller may do everything.
     Open,
-    /// There are some; what they would refuse is logged, and done.
+    /// Grants exist but are not enforced: calls that they would reject are logged and executed.
     Watched,
-    /// What is not granted is refused.
+    /// Anything that is not granted is rejected.
     Closed,
 }
 
 impl Mode {
-    /// In one word.
+    /// Returns the mode's name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Open => "open",
@@ -55,36 +59,36 @@ impl Mode {
     }
 }
 
-/// Grants came into force.
+/// The record of when, and by whom, grant enforcement was enabled.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct Closed {
     at: u64,
     by: Principal,
 }
 
-/// What is kept; powers follow from it.
+/// The persisted state, from which the effective permissions are derived.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default)]
 struct AccessState {
-    /// How many changes there were.
+    /// Number of changes applied.
     version: u32,
-    /// Everybody who was ever granted anything, by number, from 1.
+    /// Every principal that was ever granted a role, numbered from 1.
     principals: Vec<Principal>,
-    /// Other names of a person.
+    /// Maps each alias to the person that it belongs to.
     people: BTreeMap<Principal, Principal>,
     grants: Vec<Grant>,
     closed: Option<Closed>,
     proposals: Proposals,
-    /// How many changes there were of who may do what: what shards have to hear of.
+    /// Number of changes to permissions, which must be propagated to the shards.
     grants_version: u32,
-    /// At which of them it changed last what somebody may do.
+    /// The grants version at which each principal's permissions last changed.
     changed: BTreeMap<Principal, u32>,
-    /// Lists of revoked certificates (X.509 CRL, PEM), which every node goes by.
+    /// The certificate revocation lists (X.509 CRL, PEM) that every node uses.
     #[serde(skip_serializing_if = "String::is_empty")]
     revoked: String,
 }
 
-/// See the module.
+/// The access control state. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(from = "AccessState", into = "AccessState")]
 pub struct Access {
@@ -110,84 +114,84 @@ impl From<Access> for AccessState {
     }
 }
 
-/// A change of it. Asked for twice, it is done once.
+/// A change to the access control state. Changes are idempotent.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum AccessChange {
-    /// Who may do what.
+    /// Grants or revokes a role.
     Order {
-        /// What is to be.
+        /// The grant or revocation.
         order: AccessCommand,
-        /// Who asks for it.
+        /// The requesting principal.
         by: Option<Principal>,
-        /// When, in milliseconds since 1970.
+        /// The time of the change, in milliseconds since the Unix epoch.
         at: u64,
-        /// The released proposal that says the same; needed once grants are in force.
+        /// The approved proposal with the same content. Required once grants are enforced.
         #[serde(default)]
         proposal: Option<u64>,
     },
-    /// Grants are in force from now on.
+    /// Enforces grants from now on.
     Close {
-        /// Who says so: a security officer.
+        /// The requesting security officer.
         by: Principal,
-        /// When.
+        /// The time of the change.
         at: u64,
     },
-    /// These certificates are revoked: lists in PEM, in the place of those before.
+    /// Replaces the certificate revocation lists.
     RevokeCertificates {
-        /// Signed by the authority, as the gateway has seen.
+        /// The lists in PEM. The gateway has verified that the CA signed them.
         lists: String,
-        /// Who says so.
+        /// The requesting principal.
         by: Option<Principal>,
-        /// When.
+        /// The time of the change.
         at: u64,
     },
-    /// Something waits for a second person.
+    /// Submits a proposal for maker-checker approval.
     Propose(Proposal),
-    /// Who made a proposal says why. Known from behaviour 5 on.
+    /// Adds the proposer's justification to a proposal. Supported from behaviour version 5.
     Reason {
-        /// Which.
+        /// The proposal's id.
         id: u64,
-        /// Who made it.
+        /// The proposer.
         by: Principal,
-        /// For who is to release it.
+        /// The justification, shown to the approver.
         reason: String,
     },
-    /// A second person lets it go on.
+    /// Approves a proposal as the second person.
     Release {
-        /// Which.
+        /// The proposal's id.
         id: u64,
-        /// Of what was looked at.
+        /// The hash of the content that the approver reviewed.
         hash: String,
-        /// Who.
+        /// The approver.
         by: Principal,
-        /// When.
+        /// The time of the approval.
         at: u64,
     },
-    /// What was released is done, and is not done again.
+    /// Marks an approved proposal as executed, so that it is not executed again.
     Finish {
-        /// Which.
+        /// The proposal's id.
         id: u64,
-        /// Why the books refused it, if they did. Known from behaviour 5 on.
+        /// The reason why the ledger rejected it, if it did. Supported from behaviour version 5.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         refused: Option<String>,
     },
-    /// The one who made it, or who might release it, takes it back.
+    /// Withdraws a proposal, on behalf of the proposer or an eligible approver.
     Withdraw {
-        /// Which.
+        /// The proposal's id.
         id: u64,
-        /// Who.
+        /// The withdrawing principal.
         by: Principal,
-        /// When.
+        /// The time of the withdrawal.
         at: u64,
     },
 }
 
 impl Access {
-    /// Makes a change, or says why not; after a refusal it must not be used.
+    /// Applies a change. After an error, the state must be discarded.
     ///
     /// # Errors
-    /// In words, for the caller.
+    /// Returns a message for the caller if the change is rejected.
     pub fn change(&mut self, change: AccessChange) -> Result<(), String> {
         match change {
             AccessChange::Order { order, by, at, proposal } => self.apply_order(order, by, at, proposal)?,
@@ -226,10 +230,10 @@ impl Access {
         Ok(())
     }
 
-    /// Whether somebody might do what a proposal asks for, and so decide about it.
+    /// Checks that a principal is permitted to perform a proposal's operation, and therefore to decide on it.
     ///
     /// # Errors
-    /// What is missing.
+    /// Returns a message that names the missing permission.
     pub fn may_decide(&self, proposal: &Proposal, by: &Principal) -> Result<(), String> {
         let operation = Operation::from_name(&proposal.operation);
         let operation = operation.ok_or_else(|| format!("'{}' is not an operation", proposal.operation))?;
@@ -239,7 +243,7 @@ impl Access {
         Ok(())
     }
 
-    /// Gives or takes a role, if two people want it where grants are in force.
+    /// Grants or revokes a role. If grants are enforced, this requires maker-checker approval.
     fn apply_order(
         &mut self,
         order: AccessCommand,
@@ -312,13 +316,13 @@ impl Access {
         Ok(())
     }
 
-    /// Shards have to hear of it.
+    /// Marks a principal's permissions as changed, so that shards receive the update.
     fn mark_changed(&mut self, principal: Principal) {
         self.kept.grants_version = self.kept.grants_version.saturating_add(1);
         self.kept.changed.insert(principal, self.kept.grants_version);
     }
 
-    /// The same role with another scope ends with it.
+    /// Adds a grant, revoking any active grant of the same role with a different scope.
     fn grant(&mut self, new: Grant) -> Result<(), String> {
         if new.principal.kind() == PrincipalKind::Node {
             return Err(format!(
@@ -329,7 +333,7 @@ impl Access {
         if new.scope.ledgers.len() + new.scope.products.len() > SCOPE_MAX {
             return Err(format!("a grant names {SCOPE_MAX} ledgers and products at most"));
         }
-        // What is no number would be no limit.
+        // A non-numeric id would not restrict anything.
         if let Some(id) = new.scope.products.iter().find(|id| id.parse::<u128>().is_err()) {
             return Err(format!("'{id}' is no product: its id is a number"));
         }
@@ -350,7 +354,7 @@ impl Access {
         Ok(())
     }
 
-    /// Another name of a person.
+    /// Registers a principal as an alias of a person.
     fn add_alias(&mut self, principal: &Principal, person: &Principal) -> Result<(), String> {
         let person = self.person_of(person).clone();
         if person == *principal {
@@ -392,7 +396,7 @@ impl Access {
         Ok(())
     }
 
-    /// How many people are security officers, whatever names they have.
+    /// Returns the number of distinct people who are security officers, counting aliases once.
     pub fn officers(&self) -> usize {
         let officers = self.kept.grants.iter().filter(|grant| {
             grant.revoked_at.is_none() && grant.role.permissions().has(Permission::GrantAccess)
@@ -400,12 +404,12 @@ impl Access {
         officers.map(|grant| self.person_of(&grant.principal)).collect::<BTreeSet<_>>().len()
     }
 
-    /// The person who has this name, among others perhaps.
+    /// Returns the person that a principal belongs to: its alias target, or else the principal itself.
     pub fn person_of<'a>(&'a self, principal: &'a Principal) -> &'a Principal {
         self.kept.people.get(principal).unwrap_or(principal)
     }
 
-    /// How strictly grants are taken.
+    /// Returns how strictly grants are enforced.
     pub fn mode(&self) -> Mode {
         match (&self.kept.closed, self.kept.grants.is_empty()) {
             (Some(_), _) => Mode::Closed,
@@ -414,27 +418,27 @@ impl Access {
         }
     }
 
-    /// Whether nothing was ever granted or proposed.
+    /// Returns whether nothing has ever been granted or proposed.
     pub fn is_empty(&self) -> bool {
         self.kept == AccessState::default()
     }
 
-    /// Lists of revoked certificates, in PEM; empty where the cluster was told of none.
+    /// Returns the certificate revocation lists in PEM, or an empty string if none was configured.
     pub fn revoked(&self) -> &str {
         &self.kept.revoked
     }
 
-    /// How many changes there were: by it a record says which grants were in force.
+    /// Returns the number of changes applied. Records use it to identify the grants that were in force.
     pub fn version(&self) -> u32 {
         self.kept.version
     }
 
-    /// How many of the changes were of who may do what: shards' logs have to come so far.
+    /// Returns the number of permission changes, which the shards' logs must catch up to.
     pub fn grants_version(&self) -> u32 {
         self.kept.grants_version
     }
 
-    /// What comes next into the log of a shard that has heard of so many changes; `None` where it has all.
+    /// Returns the next update for a shard that has applied `since` changes, or `None` if it is up to date.
     pub fn update(&self, since: u32) -> Option<Update> {
         let state = &self.kept;
         if since >= state.grants_version {
@@ -469,49 +473,49 @@ impl Access {
         Some(Update { version, is_last, is_closed: is_last && state.closed.is_some(), changed })
     }
 
-    /// All that somebody may do, by all roles together; how far each reaches is another matter.
+    /// Returns the union of a principal's permissions over all roles, ignoring their scopes.
     pub fn permissions(&self, principal: &Principal) -> Permissions {
         let anyone = Permissions::of(&[Permission::Anyone]);
         self.powers.get(principal).map_or(anyone, |powers| powers.permissions().with(anyone))
     }
 
-    /// By which number the books' log knows somebody; 0 is nobody known.
+    /// Returns the number that identifies a principal in the ledger's log; 0 if it is unknown.
     pub fn number(&self, principal: &Principal) -> u16 {
         self.powers.get(principal).map_or(0, EffectivePermissions::number)
     }
 
-    /// Who has a number.
+    /// Returns the principal with this number.
     pub fn principal_by_number(&self, number: u16) -> Option<&Principal> {
         self.kept.principals.get(usize::from(number).checked_sub(1)?)
     }
 
-    /// All grants there ever were, in the order in which they were given.
+    /// Returns all grants ever made, in order.
     pub fn grants(&self) -> &[Grant] {
         &self.kept.grants
     }
 
-    /// What waited or waits for a second person.
+    /// Returns the past and pending maker-checker proposals.
     pub fn proposals(&self) -> &Proposals {
         &self.kept.proposals
     }
 
-    /// What everybody may do.
+    /// Returns the effective permissions of all principals.
     pub fn holders(&self) -> &PermissionTable {
         &self.powers
     }
 
-    /// As [`Holders::judge`].
+    /// Authorises an operation; see [`PermissionTable::check_role`].
     ///
     /// # Errors
-    /// As there.
+    /// Returns the rejection if the principal is not permitted.
     pub fn authorize(&self, principal: Option<&Principal>, operation: Operation) -> Result<&EffectivePermissions, Rejection> {
         self.powers.check_role(principal, operation)
     }
 
-    /// As [`Holders::admit`].
+    /// Authorises an operation and its events; see [`PermissionTable::authorize`].
     ///
     /// # Errors
-    /// As there.
+    /// Returns the rejection if the principal is not permitted.
     pub fn admit(
         &self,
         principal: Option<&Principal>,

@@ -1,30 +1,34 @@
-//! What people are allowed to move on one day over all shards, where their grants name a sum for it.
+//! Enforces daily limits across all shards, for people whose grants specify one.
 //!
-//! One shard keeps it for all. Before a command is done that counts, its gateway has its amounts allowed there, and says by which sums it has
-//! judged the command: where others have been allowed something meanwhile, nothing is allowed, and it judges anew. So two calls on two nodes never
-//! find the same room. What the books refuse is returned.
+//! One shard tracks the totals for all. Before executing a command that counts towards a limit, the gateway
+//! reserves its amounts on that shard and sends the totals against which it authorised the command. If the
+//! totals have changed in the meantime, nothing is reserved and the gateway authorises again. Two calls on
+//! different nodes therefore never use the same headroom. Amounts that the ledger rejects are returned.
 //!
-//! **Invariants.** The same command is allowed once, however often it is sent, until some of it is returned. Only the latest day is kept. An
-//! amount that nobody returns, as a node was lost, stays allowed: it takes room, and never gives any.
+//! **Invariants.** A command is counted once, however often it is sent, until part of it is returned. Only
+//! the latest day is stored. An amount that is never returned because a node was lost stays counted: it can
+//! reduce the headroom but never increase it.
 //!
-//! Here sums only rise, so that any change shows. [`SumKind::Reserved`] is all that a person has reserved on the day, and [`SumKind::Posted`] what
-//! was posted of as much: the difference is what the person can still post without moving more.
+//! These totals only increase, so that any change is detectable. [`SumKind::Reserved`] is everything that a
+//! person reserved on the day, and [`SumKind::Posted`] is the part of that which was posted. The difference
+//! is what the person can still post without it counting again.
 
 use crate::day_sums::{DaySum, SumKind};
 use crate::principal::Principal;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Commands of a person that are remembered, the latest last.
+/// Number of recent commands remembered per person, oldest first.
 const RECENT_COMMANDS_MAX: usize = 64;
 
-/// What a person has moved by these sums; of reservations, what is still to be posted.
+/// Returns the amount that a person has moved according to these totals. For reservations, returns the amount
+/// not posted yet.
 pub fn moved(sums: &[DaySum], ledger: u32, kind: SumKind) -> u128 {
     let total_of = |kind| sums.iter().find(|sum| sum.of() == (ledger, kind)).map_or(0, DaySum::amount);
     if kind == SumKind::Reserved { total_of(kind).saturating_sub(total_of(SumKind::Posted)) } else { total_of(kind) }
 }
 
-/// What a command adds to these sums, event by event. Each event moves amounts in some ledgers.
+/// Returns what each event of a command adds to these totals. An event can move amounts in several ledgers.
 pub fn added(sums: &[DaySum], events: &[Vec<(u32, SumKind, u128)>]) -> Vec<Vec<DaySum>> {
     let mut sums = sums.to_vec();
     let mut add = |(ledger, kind, amount): (u32, SumKind, u128)| {
@@ -46,69 +50,69 @@ pub fn added(sums: &[DaySum], events: &[Vec<(u32, SumKind, u128)>]) -> Vec<Vec<D
     events.iter().map(|event| event.iter().flat_map(|moved| add(*moved)).collect()).collect()
 }
 
-/// What is asked of it, as an entry of the shard's log has it.
+/// A command on the daily totals, as stored in the shard's log.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum SumCommand {
-    /// Allows amounts.
+    /// Reserves amounts against the daily limit.
     Allow {
-        /// Who moves them.
+        /// The person who moves the amounts.
         person: Principal,
-        /// Of the command, by its content.
+        /// The command's identity, derived from its content.
         command: String,
-        /// The person's sums by which it was judged.
+        /// The person's totals against which the command was authorised.
         known: Vec<DaySum>,
-        /// What it moves.
+        /// The amounts that the command moves.
         amounts: Vec<DaySum>,
     },
-    /// Takes back what was allowed and not moved.
+    /// Returns amounts that were reserved but not moved.
     Return {
-        /// Who was to move them.
+        /// The person for whom they were reserved.
         person: Principal,
-        /// Of the command.
+        /// The command's identity.
         command: String,
-        /// What was not moved of it.
+        /// The amounts that were not moved.
         amounts: Vec<DaySum>,
     },
 }
 
-/// What became of an order.
+/// The outcome of a command on the daily totals.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SumOutcome {
-    /// The amounts are allowed, or returned.
+    /// The amounts were reserved or returned.
     Done,
-    /// They were allowed before, for the same command.
+    /// The same command was already applied.
     Before,
-    /// The sums are others than those by which it was judged.
+    /// The totals differ from those against which the command was authorised.
     Changed,
 }
 
-/// The answer: what became of it, and the person's sums by now.
+/// The reply: the outcome and the person's current totals.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SumReply {
     /// See [`SumOutcome`].
     pub outcome: SumOutcome,
-    /// In the order of ledgers.
+    /// The totals, sorted by ledger.
     pub sums: Vec<DaySum>,
 }
 
-/// What a command was allowed.
+/// A command whose amounts were reserved.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct AllowedCommand {
     command: String,
-    /// Whether some of it was returned: asked for again, it is another one.
+    /// Whether part of it was returned. If so, a retry counts as a new command.
     is_returned: bool,
 }
 
-/// One person's day.
+/// One person's totals and recent commands for the day.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct AllowedDay {
     sums: Vec<DaySum>,
     commands: Vec<AllowedCommand>,
 }
 
-/// See the module.
+/// The daily totals of all people. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AllowedSums {
@@ -117,18 +121,18 @@ pub struct AllowedSums {
 }
 
 impl AllowedSums {
-    /// Whether nobody was allowed anything.
+    /// Returns whether nothing has been reserved for anyone.
     pub fn is_empty(&self) -> bool {
         self.of.is_empty()
     }
 
-    /// A person's sums on a day; `None` where nothing was asked for yet.
+    /// Returns a person's totals on a day, or `None` if nothing has been requested yet.
     pub fn of(&self, person: &Principal, day: i32) -> Option<&[DaySum]> {
         self.of.get(person).filter(|_| self.day == day).map(|person_day| person_day.sums.as_slice())
     }
 
-    /// Carries an order out. A person's first one of the day begins with what this shard alone has counted: before there was another shard, that
-    /// was all.
+    /// Applies a command. A person's first command of the day starts from the totals that this shard counted
+    /// locally, which were complete before there was a second shard.
     pub fn apply(
         &mut self,
         day: i32,
@@ -235,7 +239,7 @@ mod tests {
             [
                 vec![sum(paid, 30), sum(reserved, 30)],
                 vec![sum(posted, 20)],
-                // 10 of it are the person's own.
+                // 10 of this amount comes from the person's own reservation.
                 vec![sum(paid, 15), sum(posted, 10)],
                 vec![sum(paid, 7)],
                 vec![],

@@ -1,9 +1,11 @@
-//! The audit stream of a node: one JSON object a line for each call, with who asked, for what, from where, and how it ended.
+//! A node's audit log: one JSON object per line for each call, with the caller, the operation, the source
+//! address and the outcome.
 //!
-//! A thread of its own writes it, so that no call waits for the disk; lines that do not fit its queue are counted, and their
-//! number is the next line. A file that has grown to [`AuditFileLimits::file_bytes`] is closed and another one begun, named by the
-//! moment of its first line; the oldest go when there are more than [`AuditFileLimits::files`]. A closed file gets an [`index`] beside it, by
-//! which what concerns one customer or one person is found without reading all lines.
+//! A dedicated thread writes the log, so no call waits for the disk. Lines that overflow its queue are
+//! dropped, and their count is recorded in the next line. When a file reaches
+//! [`AuditFileLimits::file_bytes`], the log rotates to a new file named after the time of its first line. The
+//! oldest files are deleted when there are more than [`AuditFileLimits::files`]. Each closed file gets an
+//! [`index`], so that the lines about one customer or user can be found without a full scan.
 //!
 //! ```json
 //! {"at":"2026-12-01T09:30:00.123Z","node":1,"who":"person/clerk-1","by":"certificate","from":"10.0.0.7","op":"write_off","call":"Ledger/Loans","ended":"refused","why":"..."}
@@ -25,17 +27,17 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 
-/// Lines that wait for the disk.
+/// The capacity of the queue of lines waiting to be written.
 const QUEUE_CAPACITY: usize = 16_384;
 const PREFIX: &str = "audit-";
 const SUFFIX: &str = ".jsonl";
 
-/// How much of it is kept.
+/// The retention limits of the audit log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AuditFileLimits {
-    /// A file is closed when it is so long.
+    /// The size at which a file is rotated.
     pub file_bytes: u64,
-    /// So many files are kept, the open one among them.
+    /// The number of files to retain, including the open one.
     pub files: usize,
 }
 
@@ -45,39 +47,40 @@ impl Default for AuditFileLimits {
     }
 }
 
-/// One line.
+/// One line of the audit log.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default)]
 pub struct AuditEntry {
-    /// When, in UTC.
+    /// The time of the call, in UTC.
     pub at: String,
-    /// On which node.
+    /// The node that handled the call.
     pub node: u64,
-    /// The principal; empty where nobody was named.
+    /// The principal, or empty for an anonymous caller.
     pub who: String,
-    /// The second person, where something was done that needed one.
+    /// The approver, if the operation needed maker-checker approval.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub released_by: String,
-    /// How the principal is known: `certificate`, `token`, `proposal`, or nothing.
+    /// The authentication method: `certificate`, `token`, `proposal`, or empty.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub by: String,
-    /// The address that the call came from.
+    /// The source address of the call.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub from: String,
-    /// The operation, by the names of the table.
+    /// The operation, as named in the operation table.
     pub op: String,
-    /// What it was about, such as a loan.
+    /// The subject of the operation, such as a loan.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub about: String,
-    /// The call that asked for it.
+    /// The API call that requested the operation.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub call: String,
-    /// `answered`, `refused`, `busy`, `unavailable`, or `would_be_refused` while grants are only watched.
+    /// The outcome: `answered`, `refused`, `busy`, `unavailable`, or `would_be_refused` while grants are
+    /// monitored but not enforced.
     pub ended: String,
-    /// Why, where it was refused.
+    /// The reason, if the call was rejected.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub why: String,
-    /// How many lines are missing before this one.
+    /// The number of lines dropped before this one.
     #[serde(skip_serializing_if = "is_zero")]
     pub lost: u64,
 }
@@ -87,31 +90,31 @@ fn is_zero(count: &u64) -> bool {
     *count == 0
 }
 
-/// The moment as lines have it, from milliseconds since 1970.
+/// Formats milliseconds since 1970 as an audit log timestamp.
 pub fn format_timestamp(milliseconds: u64) -> String {
     let at = i64::try_from(milliseconds).ok().and_then(|at| Timestamp::from_millisecond(at).ok());
     format!("{:.3}", at.unwrap_or(Timestamp::MAX))
 }
 
-/// Which lines somebody wants to see; what is empty is no test.
+/// A filter for audit log lines. Empty fields match everything.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct AuditQuery {
-    /// The principal, who asked or released.
+    /// The principal, as either caller or approver.
     pub who: String,
     /// The operation.
     pub op: String,
-    /// The first moment, as lines have it, or the beginning of one: a day.
+    /// The earliest time, as a log timestamp or a prefix of one, such as a date.
     pub from: String,
-    /// The last one; of a day all.
+    /// The latest time. A date includes the whole day.
     pub to: String,
-    /// At most so many, the latest.
+    /// The maximum number of lines. The most recent are returned.
     pub limit: usize,
-    /// Whom or what it was about: a customer, an account, a loan, a file, a certificate, by the number alone or with its word, `loan 17`; or
-    /// somebody whose roles were changed, by the name.
+    /// The subject: a customer, account, loan, file or certificate, given by number alone or with its type,
+    /// as in `loan 17`; or the name of a principal whose roles were changed.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub about: String,
-    /// Only what changed something, or was to; not what was looked at.
+    /// Whether to return only attempted or completed changes, excluding reads.
     #[serde(skip_serializing_if = "is_false")]
     pub changes: bool,
 }
@@ -122,12 +125,12 @@ fn is_false(flag: &bool) -> bool {
 }
 
 impl AuditEntry {
-    /// Whether it changed something, or was to.
+    /// Returns whether the operation was an attempted or completed change.
     pub fn is_change(&self) -> bool {
         Operation::from_name(&self.op).is_none_or(Operation::is_change)
     }
 
-    /// Whether it was about this.
+    /// Returns whether the entry is about the given subject.
     fn is_about(&self, search_key: &str) -> bool {
         let (entry_subjects, queried) = (index::subjects(&self.about), index::query_subject(search_key));
         let is_one_word = !search_key.trim().contains(char::is_whitespace);
@@ -138,7 +141,8 @@ impl AuditEntry {
 
 impl AuditQuery {
     fn matches(&self, entry: &AuditEntry) -> bool {
-        // Moments of one length and zone lie in the order of their letters; a shorter one stands for all that begin with it.
+        // Timestamps of the same length and zone sort lexicographically. A shorter bound covers every
+        // timestamp that starts with it.
         let is_late =
             !self.to.is_empty() && entry.at.get(..self.to.len()).unwrap_or(&entry.at) > self.to.as_str();
         (self.who.is_empty() || entry.who == self.who || entry.released_by == self.who)
@@ -149,14 +153,14 @@ impl AuditQuery {
             && (!self.changes || entry.is_change())
     }
 
-    /// What lines are looked up by: the subject, of which there are fewest lines, or the person.
+    /// Returns the index key for this query: the subject, which is the most selective, or else the principal.
     fn key(&self) -> Option<String> {
         let subject = index::query_subject(&self.about);
         subject.or_else(|| (!self.who.is_empty()).then(|| self.who.clone()))
     }
 }
 
-/// See the module. Dropped, it writes what waits.
+/// A node's audit log. See the module documentation. Dropping it writes all queued lines.
 pub struct AuditLog {
     queue: Option<SyncSender<Message>>,
     lost: Arc<AtomicU64>,
@@ -164,7 +168,7 @@ pub struct AuditLog {
     directory: PathBuf,
 }
 
-/// The file that is written to, and where its lines of a key are: it has no index yet.
+/// The open file, which has no index yet, and the offsets of its lines that match a key.
 #[derive(Default)]
 struct OpenFileOffsets {
     path: PathBuf,
@@ -172,17 +176,17 @@ struct OpenFileOffsets {
 }
 
 enum Message {
-    /// A call, and when it was, in milliseconds since 1970.
+    /// A call and its time, in milliseconds since 1970.
     Line(u64, Box<AuditEntry>),
-    /// Answered when everything before it is in the file, with the places in the open one that have this key.
+    /// Flushes all earlier lines, then replies with the offsets in the open file that match this key.
     Flush(Option<u32>, SyncSender<OpenFileOffsets>),
 }
 
 impl AuditLog {
-    /// Goes on in this folder; made if there is none, and for its owner alone.
+    /// Opens the log in a directory, creating it with owner-only permissions if needed.
     ///
     /// # Errors
-    /// The folder cannot be made or written.
+    /// Returns an error if the directory cannot be created or written.
     pub fn open(directory: &Path, limits: AuditFileLimits) -> io::Result<Self> {
         std::fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
         let (queue, lines) = sync_channel(QUEUE_CAPACITY);
@@ -194,14 +198,14 @@ impl AuditLog {
         let writer = std::thread::Builder::new().name("fen-audit".to_owned());
         let writer = writer.spawn(move || write(&lines, files, &lost_count))?;
         let closed = directory.to_owned();
-        // Nobody waits for it: until it is done, such files are read line by line.
+        // Build missing indexes in the background. Until then, those files are scanned.
         std::thread::Builder::new()
             .name("fen-audit-index".to_owned())
             .spawn(move || index_closed(&closed))?;
         Ok(Self { queue: Some(queue), lost, writer: Mutex::new(Some(writer)), directory: directory.to_owned() })
     }
 
-    /// Adds a line for a call of this moment, in milliseconds since 1970. Never waits.
+    /// Records a call at the given time, in milliseconds since 1970. Never blocks.
     pub fn record(&self, at_ms: u64, entry: AuditEntry) {
         let sent = self.queue.as_ref().map(|queue| queue.try_send(Message::Line(at_ms, Box::new(entry))));
         if !matches!(sent, Some(Ok(()))) {
@@ -209,10 +213,11 @@ impl AuditLog {
         }
     }
 
-    /// The latest lines that a query takes, oldest first. Reads files: to be called where that may take its time.
+    /// Returns the latest lines that match a query, oldest first. This reads files, so call it only where
+    /// blocking is acceptable.
     ///
     /// # Errors
-    /// A file cannot be read.
+    /// Returns an error if a file cannot be read.
     pub fn read(&self, query: &AuditQuery) -> io::Result<Vec<AuditEntry>> {
         let (done, flushed) = sync_channel(1);
         let mut open = OpenFileOffsets::default();
@@ -220,7 +225,7 @@ impl AuditLog {
         if let Some(queue) = &self.queue
             && queue.send(Message::Flush(key, done)).is_ok()
         {
-            // A writer that has ended has written what it could.
+            // A writer that has exited has already written all that it could.
             open = flushed.recv().unwrap_or_default();
         }
         read_with_open_file(&self.directory, query, &open)
@@ -231,13 +236,13 @@ impl Drop for AuditLog {
     fn drop(&mut self) {
         drop(self.queue.take());
         if let Some(writer) = self.writer.lock().unwrap_or_else(PoisonError::into_inner).take() {
-            // It ends with its queue.
+            // The writer exits when its queue is closed.
             let _joined = writer.join();
         }
     }
 }
 
-/// The files of a folder, oldest first.
+/// Lists the log files in a directory, oldest first.
 fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(directory)? {
@@ -251,10 +256,10 @@ fn files(directory: &Path) -> io::Result<Vec<PathBuf>> {
     Ok(files)
 }
 
-/// The latest lines in a folder that a query takes, oldest first.
+/// Returns the latest lines in a directory that match a query, oldest first.
 ///
 /// # Errors
-/// A file cannot be read.
+/// Returns an error if a file cannot be read.
 pub fn read(directory: &Path, query: &AuditQuery) -> io::Result<Vec<AuditEntry>> {
     read_with_open_file(directory, query, &OpenFileOffsets::default())
 }
@@ -263,7 +268,7 @@ fn read_with_open_file(directory: &Path, query: &AuditQuery, open: &OpenFileOffs
     let limit = if query.limit == 0 { usize::MAX } else { query.limit };
     let (files, mut found) = (files(directory)?, Vec::new());
     for (position, path) in files.iter().enumerate().rev() {
-        // Names tell when files begin, and so when the one before has ended.
+        // A file's name gives its start time, and therefore the end time of the previous file.
         if files.get(position + 1).is_some_and(|next| start_time(next) < query.from.replace(':', "")) {
             break;
         }
@@ -291,16 +296,18 @@ fn read_with_open_file(directory: &Path, query: &AuditQuery, open: &OpenFileOffs
     Ok(found.split_off(found.len().saturating_sub(limit)))
 }
 
-/// When the first line of a file was written, without colons.
+/// Returns the time of a file's first line, without colons.
 fn start_time(path: &Path) -> String {
     let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
     let at = name.strip_prefix(PREFIX).unwrap_or(name);
     at.rsplit_once('-').map_or(at, |(at, _)| at).to_owned()
 }
 
-/// All lines of a file that a query takes. Those without the wanted text are not even read as JSON.
+/// Returns all lines of a file that match a query. Lines that lack the search text are skipped without being
+/// parsed.
 fn scan(path: &Path, query: &AuditQuery, search_key: Option<&str>) -> io::Result<Vec<AuditEntry>> {
-    // A customer's number does not stand in the ids of his accounts.
+    // A subject cannot be matched as text, because a customer's number does not appear literally in their
+    // account ids.
     let text =
         search_key.filter(|_| query.about.is_empty()).map(|search_key| memmem::Finder::new(search_key).into_owned());
     let mut found = Vec::new();
@@ -309,14 +316,14 @@ fn scan(path: &Path, query: &AuditQuery, search_key: Option<&str>) -> io::Result
         if text.as_ref().is_some_and(|text| text.find(&line).is_none()) {
             continue;
         }
-        // A line that was torn by a power cut is no line.
+        // Ignore a line that was torn by a power loss.
         let entry = serde_json::from_slice::<AuditEntry>(&line).ok();
         found.extend(entry.filter(|entry| query.matches(entry)));
     }
     Ok(found)
 }
 
-/// The latest lines among those at these places that a query takes, oldest first.
+/// Returns the latest lines at these offsets that match a query, oldest first.
 fn lines_at(path: &Path, offsets: &[u32], query: &AuditQuery, limit: usize) -> io::Result<Vec<AuditEntry>> {
     let (file, mut found) = (File::open(path)?, Vec::new());
     for offset in offsets.iter().rev() {
@@ -343,10 +350,10 @@ fn line_at(file: &File, mut offset: u64) -> io::Result<Option<AuditEntry>> {
     }
 }
 
-/// Makes what is missing of indexes: an earlier release has written files without them.
+/// Builds missing indexes for files that an earlier release wrote without them.
 fn index_closed(directory: &Path) -> io::Result<()> {
     let mut files = files(directory)?;
-    // The last one is open.
+    // The last file is still open.
     files.pop();
     for lines in files.iter().filter(|lines| !index::path_of(lines).exists()) {
         index::write(lines, index::build_entries(lines)?)?;
@@ -354,18 +361,18 @@ fn index_closed(directory: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// The files as they are written.
+/// The writer's state for the log files.
 struct LogFiles {
     directory: PathBuf,
     limits: AuditFileLimits,
     open: Option<(BufWriter<File>, u64)>,
-    /// Which it is, and where its lines are, for its index.
+    /// The path of the open file. Its line offsets are collected for its index.
     path: PathBuf,
     offsets: Vec<IndexEntry>,
 }
 
 impl LogFiles {
-    /// The last file is gone on with.
+    /// Reopens the last file for appending.
     fn resume(&mut self) -> io::Result<()> {
         if let Some(last) = files(&self.directory)?.pop() {
             let file = OpenOptions::new().append(true).open(&last)?;
@@ -374,7 +381,7 @@ impl LogFiles {
             (self.offsets, self.path) = (index::build_entries(&last)?, last);
             if length > 0 {
                 length += 1;
-                // Behind a line that a power cut may have torn; an empty one is passed over.
+                // Terminate a line that a power loss may have torn. Readers skip empty lines.
                 file.write_all(b"\n")?;
             }
             self.open = Some((file, length));
@@ -400,20 +407,20 @@ impl LogFiles {
         self.flush()?;
         let offsets = std::mem::take(&mut self.offsets);
         if self.open.take().is_some() && index::write(&self.path, offsets).is_err() {
-            // Its lines are read one by one until a later start makes it.
+            // The file is scanned until a later start builds its index.
             self.path = PathBuf::new();
         }
         let existing = files(&self.directory)?;
         let name =
             |sequence: usize| self.directory.join(format!("{PREFIX}{}-{sequence:03}{SUFFIX}", at.replace(':', "")));
-        // Several may begin in one millisecond.
+        // Several files may start in the same millisecond.
         let path = (0..usize::MAX).map(name).find(|path| !path.exists()).unwrap_or_default();
         let file = OpenOptions::new().append(true).create_new(true).mode(0o600).open(&path)?;
         self.path = path;
         self.open = Some((BufWriter::new(file), 0));
         let excess = (existing.len() + 1).saturating_sub(self.limits.files.max(1));
         for file in existing.iter().take(excess) {
-            // One of an earlier release may have none.
+            // A file from an earlier release may have no index.
             let _missing = std::fs::remove_file(index::path_of(file));
             std::fs::remove_file(file)?;
         }
@@ -433,7 +440,7 @@ fn write(lines: &Receiver<Message>, mut files: LogFiles, lost: &AtomicU64) {
                 entry.at = format_timestamp(at_ms);
                 entry.lost = lost.swap(0, Ordering::Relaxed);
                 if files.add(&entry).is_err() {
-                    // The disk takes nothing now: what is missing is told by the first line that it takes again.
+                    // The write failed. The next successful line reports how many were lost.
                     lost.fetch_add(entry.lost + 1, Ordering::Relaxed);
                     files.open = None;
                 }
@@ -446,7 +453,7 @@ fn write(lines: &Receiver<Message>, mut files: LogFiles, lost: &AtomicU64) {
             }
         }
         next = lines.try_recv().ok().or_else(|| {
-            // Nothing waits: what there is may be read.
+            // The queue is empty, so flush to make the lines visible to readers.
             let _unwritten = files.flush();
             lines.recv().ok()
         });

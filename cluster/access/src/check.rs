@@ -1,7 +1,8 @@
-//! Judges one request: whether a role allows it, and whether the grant reaches so far.
+//! Authorises one request: checks that a role allows it and that it is within the grant's scope.
 //!
-//! It stands in the way of every payment. So what somebody may do is worked out when grants change, and a request costs a bit
-//! test; a batch under a grant with a scope costs a comparison or two for each event.
+//! This check is on the hot path of every payment. Effective permissions are therefore computed when grants
+//! change, and a request costs one bit test. A batch under a scoped grant costs one or two comparisons per
+//! event.
 
 use crate::grant::{Scope, format_amount};
 use crate::operation::{Operation, ApprovalPolicy};
@@ -11,44 +12,44 @@ use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasherDefault, DefaultHasher};
 use thiserror::Error;
 
-/// What one event touches. Zero is none, or unknown.
+/// The attributes of one event that scopes apply to. Zero means none or unknown.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct EventAttributes {
-    /// Its currency.
+    /// The event's currency.
     pub ledger: u32,
     /// The product of a loan.
     pub product: u128,
-    /// How much it moves, in minor units; of a linked chain all so far.
+    /// The amount in minor units. For a linked chain, this is the running total.
     pub amount: u128,
-    /// How much the person has moved alone that day with it.
+    /// The total that the user has moved without approval that day, including this event.
     pub daily_total: u128,
 }
 
-/// Who looks at it.
+/// The caller's role in maker-checker approval.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ApprovalRole {
-    /// The one who asks for it.
+    /// The maker, who requests the operation.
     Maker,
-    /// The one who releases what another one asked for.
+    /// The checker, who approves another user's request.
     Checker,
 }
 
-/// How far the grants reach, the farthest last.
+/// The result of checking an event against a scope, ordered from least to most permissive.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Coverage {
-    /// Not to this ledger.
+    /// The ledger is out of scope.
     LedgerOutOfScope,
-    /// Not to this product.
+    /// The product is out of scope.
     ProductOutOfScope,
-    /// Up to this amount; a second person may release the rest.
+    /// The amount exceeds this limit and needs a second person's approval.
     AboveLimit(u128),
-    /// Up to so much a day; a second person may release the rest.
+    /// The day's total exceeds this limit and needs a second person's approval.
     AboveDailyLimit(u128),
-    /// So far.
+    /// The event is within scope.
     Covered,
 }
 
-/// A scope as it is compared.
+/// A scope in a form optimised for comparison.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct CompiledScope {
     permissions: Permissions,
@@ -59,7 +60,7 @@ struct CompiledScope {
 }
 
 impl CompiledScope {
-    /// Whether one event is within it: what nearly all are.
+    /// Returns whether an event is within the scope, as nearly all are.
     fn allows(&self, event: &EventAttributes) -> bool {
         let is_allowed = |all: &[u128], one: u128| one == 0 || all.is_empty() || all.contains(&one);
         (event.ledger == 0 || self.ledgers.is_empty() || self.ledgers.contains(&event.ledger))
@@ -83,27 +84,27 @@ impl CompiledScope {
     }
 }
 
-/// What somebody may do, by all roles together.
+/// A principal's effective permissions from all of their roles.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct EffectivePermissions {
     number: u16,
     all: Permissions,
-    /// Those that reach everywhere.
+    /// The permissions that have no scope restriction.
     unrestricted: Permissions,
     scopes: Vec<CompiledScope>,
 }
 
-/// Nothing at all.
+/// No permissions.
 pub(crate) static NO_PERMISSIONS: EffectivePermissions =
     EffectivePermissions { number: 0, all: Permissions::NONE, unrestricted: Permissions::NONE, scopes: Vec::new() };
 
 impl EffectivePermissions {
-    /// Nothing yet, for whom the books' log knows by this number.
+    /// Creates an empty set for the principal with this number in the ledger's log.
     pub(crate) fn new(number: u16) -> Self {
         Self { number, ..Self::default() }
     }
 
-    /// By which number the books' log knows them.
+    /// Returns the principal's number in the ledger's log.
     pub fn number(&self) -> u16 {
         self.number
     }
@@ -126,32 +127,33 @@ impl EffectivePermissions {
         });
     }
 
-    /// The permissions of all roles.
+    /// Returns the permissions of all roles.
     pub(crate) fn permissions(&self) -> Permissions {
         self.all
     }
 
-    /// Whether any of the roles has a permission.
+    /// Returns whether any of the roles has a permission.
     pub fn has_permission(&self, permission: Permission) -> bool {
         self.all.has(permission)
     }
 
-    /// Whether a permission reaches everywhere: then no event needs to be looked at.
+    /// Returns whether a permission is unrestricted, so that individual events need no check.
     pub fn is_unrestricted(&self, permission: Permission) -> bool {
         self.unrestricted.has(permission)
     }
 
-    /// Whether what they move in a day is held against a sum.
+    /// Returns whether the principal has a daily limit.
     pub fn has_daily_limit(&self) -> bool {
         self.scopes.iter().any(|scopes| scopes.per_day.is_some())
     }
 
-    /// The scopes in which a permission holds.
+    /// Iterates over the scopes in which a permission applies.
     fn scopes_for(&self, permission: Permission) -> impl Iterator<Item = &CompiledScope> {
         self.scopes.iter().filter(move |scopes| scopes.permissions.has(permission))
     }
 
-    /// The ledgers to which a permission reaches, rising; `None` where no grant names any.
+    /// Returns the ledgers to which a permission is restricted, in ascending order, or `None` if it is not
+    /// restricted by ledger.
     pub fn ledgers(&self, permission: Permission) -> Option<Vec<u32>> {
         let scopes = || self.scopes_for(permission);
         if self.unrestricted.has(permission) || scopes().any(|scopes| scopes.ledgers.is_empty()) {
@@ -161,7 +163,7 @@ impl EffectivePermissions {
         Some(ledgers.into_iter().collect())
     }
 
-    /// How far a permission reaches for one event: as far as the grant that reaches farthest.
+    /// Checks one event against a permission, using the most permissive grant.
     pub fn covers(&self, permission: Permission, event: &EventAttributes) -> Coverage {
         if self.unrestricted.has(permission) {
             return Coverage::Covered;
@@ -172,7 +174,7 @@ impl EffectivePermissions {
 }
 
 impl EffectivePermissions {
-    /// Why an event is not within the grants, if it is not.
+    /// Returns the reason why an event is outside the grants, if it is.
     pub(crate) fn rejection(
         &self,
         principal: &Principal,
@@ -182,7 +184,8 @@ impl EffectivePermissions {
     ) -> Option<Rejection> {
         let out_of_scope = |subject: String| Some(Rejection::OutOfScope { principal: principal.clone(), operation, subject });
         let coverage = self.covers(operation.permission(), event);
-        // Where only the books know the currency, that of the grants, if there is one.
+        // If only the ledger knows the event's currency, use that of the grants, provided that there is
+        // exactly one.
         let ledger = match self.ledgers(operation.permission()).as_deref() {
             Some([only]) if event.ledger == 0 => *only,
             Some(_) | None => event.ledger,
@@ -196,7 +199,7 @@ impl EffectivePermissions {
         };
         match (operation.second(), approval_role) {
             (ApprovalPolicy::Never, _) | (ApprovalPolicy::Always, ApprovalRole::Maker) => None,
-            // Who releases a file is its second person.
+            // The user who approves a file is already its second person.
             (ApprovalPolicy::AboveAmount, ApprovalRole::Maker) if operation != Operation::ReleaseFile => {
                 Some(Rejection::NeedsApproval {
                     operation,
@@ -210,7 +213,8 @@ impl EffectivePermissions {
     }
 }
 
-/// What everybody may do, worked out from the grants that hold: the directory's, or those at a place of a shard's log.
+/// The effective permissions of all principals, computed from the active grants: either the cluster
+/// directory's, or those at a position in a shard's log.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct PermissionTable(HashMap<Principal, EffectivePermissions, BuildHasherDefault<DefaultHasher>>);
 
@@ -221,7 +225,7 @@ impl FromIterator<(Principal, EffectivePermissions)> for PermissionTable {
 }
 
 impl PermissionTable {
-    /// What somebody may do, if they were ever granted anything.
+    /// Returns a principal's effective permissions, if they were ever granted a role.
     pub fn get(&self, principal: &Principal) -> Option<&EffectivePermissions> {
         self.0.get(principal)
     }
@@ -234,10 +238,11 @@ impl PermissionTable {
         self.0.remove(principal);
     }
 
-    /// What somebody may do, if what is asked for is among it. How far it reaches, [`Powers::covers`] says.
+    /// Returns a principal's effective permissions if they allow the operation.
+    /// [`EffectivePermissions::covers`] checks the scope.
     ///
     /// # Errors
-    /// The permission that is missing, by the roles that have it.
+    /// Returns an error that names the roles with the missing permission.
     pub fn check_role(&self, principal: Option<&Principal>, operation: Operation) -> Result<&EffectivePermissions, Rejection> {
         if operation.permission() == Permission::Anyone {
             return Ok(principal.and_then(|principal| self.0.get(principal)).unwrap_or(&NO_PERMISSIONS));
@@ -252,10 +257,11 @@ impl PermissionTable {
         }
     }
 
-    /// Whether somebody may do all of this: the role, how far it reaches for each event, and whether a second person is needed.
+    /// Authorises an operation completely: the role, the scope of each event, and the need for maker-checker
+    /// approval.
     ///
     /// # Errors
-    /// What is missing.
+    /// Returns a rejection that describes what is missing.
     pub fn authorize(
         &self,
         principal: Option<&Principal>,
@@ -268,7 +274,7 @@ impl PermissionTable {
         if !effective.is_unrestricted(permission)
             && let Some(principal) = principal
         {
-            // Most events of a batch are of one currency: how much may be moved there is looked up once.
+            // Most events in a batch share a currency, so cache the limit for it.
             let (mut ledger, mut up_to) = (0, None);
             let uncovered = events.filter(|event| {
                 let is_plain = event.product == 0;
@@ -291,64 +297,64 @@ impl PermissionTable {
     }
 }
 
-/// How a refusal ends that a second person can lift.
+/// The suffix of a rejection message that a second person's approval can overcome.
 const NEEDS_APPROVAL_SUFFIX: &str = ": a second person has to release it";
 
-/// Whether a refusal in words, as a shard answers it, is one that a second person can lift.
+/// Returns whether a rejection message from a shard can be overcome by a second person's approval.
 pub fn needs_approval(rejection: &str) -> bool {
     rejection.ends_with(NEEDS_APPROVAL_SUFFIX)
 }
 
-/// Why something is refused, and what would allow it.
+/// The reason why a request is denied, and what would allow it.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum Rejection {
-    /// The caller showed nothing that says who asks.
+    /// The caller presented no credentials.
     #[error(
         "{}: nobody is named: use a certificate from `fen access issue`, or a token of the bank's issuer",
         .operation.name()
     )]
     Unauthenticated {
-        /// What was asked for.
+        /// The requested operation.
         operation: Operation,
     },
-    /// A node's certificate is for its peers.
+    /// The caller used a node certificate, which is valid only between peers.
     #[error("{}: {principal} is a node, and no client: use a certificate from `fen access issue`", .operation.name())]
     Node {
-        /// Which.
+        /// The node's principal.
         principal: Principal,
-        /// What was asked for.
+        /// The requested operation.
         operation: Operation,
     },
-    /// No role allows it.
+    /// None of the caller's roles allows the operation.
     #[error("{}: {principal} lacks the role {}", .operation.name(), Role::names_with(.operation.permission()))]
     MissingRole {
-        /// Who.
+        /// The caller.
         principal: Principal,
-        /// What was asked for.
+        /// The requested operation.
         operation: Operation,
     },
-    /// The role does not reach so far.
+    /// The request is outside the scope of the caller's role.
     #[error("{}: the role of {principal} does not reach {subject}", .operation.name())]
     OutOfScope {
-        /// Who.
+        /// The caller.
         principal: Principal,
-        /// What was asked for.
+        /// The requested operation.
         operation: Operation,
-        /// Which ledger or product.
+        /// The ledger, product or amount that is out of scope.
         subject: String,
     },
-    /// Somebody else has to agree.
+    /// The operation needs a second person's approval.
     #[error("{}: {reason}{NEEDS_APPROVAL_SUFFIX}", .operation.name())]
     NeedsApproval {
-        /// What was asked for.
+        /// The requested operation.
         operation: Operation,
-        /// Why.
+        /// The reason why approval is needed.
         reason: String,
     },
 }
 
 impl Rejection {
-    /// In one word, for figures and the audit stream.
+    /// Returns a short label for metrics and the audit log.
     pub const fn name(&self) -> &'static str {
         match self {
             Self::Unauthenticated { .. } => "nobody_named",
@@ -360,10 +366,10 @@ impl Rejection {
     }
 }
 
-/// Whether all of it may be done. What somebody may not do at all is no matter for a second person, whatever else is.
+/// Combines several authorisation results. An outright denial takes precedence over the need for approval.
 ///
 /// # Errors
-/// The first refusal of that kind, or else the first one.
+/// Returns the first outright denial, or else the first request for approval.
 pub fn combine_results(results: impl Iterator<Item = Result<(), Rejection>>) -> Result<(), Rejection> {
     let mut approval_needed = Ok(());
     for rejection in results.filter_map(Result::err) {

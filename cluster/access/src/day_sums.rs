@@ -1,12 +1,15 @@
-//! What people have moved alone on one day, held against the sum that their grants name for it.
+//! The amounts that users have moved without approval on one day, for comparison with the daily limits in
+//! their grants.
 //!
-//! A person's payments, repayments and opening balances are one sum for each ledger, and what the person lends another one: a loan that is
-//! paid out leaves no less for the counter. Names of one person count together. What a second person has released is on that one's word.
-//! Whoever posts a reservation moves it, but what somebody has reserved and posts on the same day is one payment.
+//! For each ledger, a user's payments, repayments and opening balances form one total and their lending forms
+//! another, so a disbursement does not reduce the limit for counter payments. Aliases of one person are
+//! counted together. An approved operation is the approver's responsibility. Posting a reservation counts for
+//! the user who posts it, but reserving and posting by the same user on the same day counts as one payment.
 //!
-//! Each shard counts what it does itself. Where there are several, [`allowed_sums`](crate::allowed_sums) has what they come to.
+//! Each shard counts its own operations. With several shards, [`allowed_sums`](crate::allowed_sums) holds the
+//! combined totals.
 //!
-//! **Invariant.** Only the latest day is kept, and only people whose grants name a sum are counted.
+//! **Invariant.** Only the latest day is stored, and only users with a daily limit are counted.
 
 use crate::operation::Operation;
 use crate::principal::Principal;
@@ -14,53 +17,55 @@ use crate::role::Permission;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Which sum something counts to.
+/// The daily total that an amount counts towards.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SumKind {
     /// Payments, repayments, opening balances.
     Paid,
-    /// Loans, and what is done with them.
+    /// Loans and other lending operations.
     Lent,
-    /// Reservations. They count as paid, too; this sum is what of them the person can still post without moving more.
+    /// Reservations. They also count as paid. This total is the part that the user can still post without it
+    /// counting again.
     Reserved,
-    /// What is posted of reservations. On a shard it is no sum of its own: see [`DaySums::add`].
+    /// Posted reservations. A shard keeps no separate total for them: see [`DaySums::add`].
     Posted,
 }
 
 impl SumKind {
-    /// The one of an operation.
+    /// Returns the total that an operation counts towards.
     pub const fn of(operation: Operation) -> Self {
         if matches!(operation.permission(), Permission::Lend) { Self::Lent } else { Self::Paid }
     }
 }
 
-/// One sum: its ledger, its kind, and what it comes to in decimal digits.
+/// One daily total: its ledger, its kind, and its amount as a decimal string.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct DaySum(u32, SumKind, String);
 
 impl DaySum {
-    /// So much of a ledger.
+    /// Creates a total for a ledger and kind.
     pub fn new(ledger: u32, kind: SumKind, amount: u128) -> Self {
         Self(ledger, kind, amount.to_string())
     }
 
-    /// The currency, and which sum.
+    /// Returns the ledger and kind.
     pub fn of(&self) -> (u32, SumKind) {
         (self.0, self.1)
     }
 
-    /// In minor units.
+    /// Returns the amount in minor units.
     pub fn amount(&self) -> u128 {
         self.2.parse().unwrap_or(0)
     }
 
-    /// Adds it to the sum of its kind among these.
+    /// Adds this amount to the matching total in `sums`.
     pub fn add_to(&self, sums: &mut Vec<Self>) {
         Self::change(sums, self, u128::saturating_add);
     }
 
-    /// Adds an amount to the sum of its kind among these, or takes it off. What comes to nothing is none; they stay in their order.
+    /// Adds an amount to the matching total in `sums`, or subtracts it. Zero totals are removed, and the list
+    /// stays sorted.
     pub(crate) fn change(sums: &mut Vec<Self>, by: &Self, add: impl Fn(u128, u128) -> u128) {
         let before = sums.iter().find(|sum| sum.of() == by.of()).map_or(0, Self::amount);
         let after = add(before, by.amount());
@@ -72,7 +77,7 @@ impl DaySum {
     }
 }
 
-/// See the module.
+/// The daily totals of all users. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default)]
 pub struct DaySums {
@@ -81,18 +86,18 @@ pub struct DaySums {
 }
 
 impl DaySums {
-    /// Whether nobody has moved anything.
+    /// Returns whether no totals are recorded.
     pub fn is_empty(&self) -> bool {
         self.of.is_empty()
     }
 
-    /// What a person has moved on a day.
+    /// Returns one of a user's totals for a day.
     pub fn of(&self, person: &Principal, day: i32, ledger: u32, kind: SumKind) -> u128 {
         let sums = self.of.get(person).filter(|_| self.day == day).map_or(&[][..], Vec::as_slice);
         sums.iter().find(|sum| sum.of() == (ledger, kind)).map_or(0, DaySum::amount)
     }
 
-    /// Counts what a person has moved. An earlier day is forgotten.
+    /// Adds an amount to a user's totals. Totals from an earlier day are discarded.
     pub fn add(&mut self, person: &Principal, day: i32, (ledger, kind): (u32, SumKind), amount: u128) {
         if amount == 0 {
             return;
@@ -118,7 +123,7 @@ impl DaySums {
         }
     }
 
-    /// All sums of a person on a day.
+    /// Returns all of a user's totals for a day.
     pub fn totals_of(&self, person: &Principal, day: i32) -> &[DaySum] {
         self.of.get(person).filter(|_| self.day == day).map_or(&[][..], Vec::as_slice)
     }

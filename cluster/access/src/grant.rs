@@ -1,4 +1,4 @@
-//! A role that somebody has or had, how far it reaches, and the order that gives or takes it.
+//! Current and past role grants, their scopes, and the commands that grant and revoke them.
 
 use crate::principal::Principal;
 use crate::role::Role;
@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// An amount as decimal digits, for readers whose numbers have 64 bits.
+/// Serializes an amount as a decimal string, for parsers that are limited to 64-bit numbers.
 mod digits {
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 
@@ -25,7 +25,7 @@ mod digits {
     }
 }
 
-/// An amount of a ledger as people read it; of an unknown one in minor units.
+/// Formats an amount in a ledger's currency, or in minor units if the ledger is unknown.
 pub(crate) fn format_amount(ledger: u32, amount: u128) -> String {
     if ledger == 0 {
         return format!("{amount} in minor units");
@@ -33,31 +33,32 @@ pub(crate) fn format_amount(ledger: u32, amount: u128) -> String {
     format!("{} {}", unsigned_money(ledger, amount), currency(ledger))
 }
 
-/// How far a grant reaches. Without any of it, everywhere.
+/// The scope of a grant. An empty scope is unrestricted.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Scope {
-    /// Only these ledgers.
+    /// The ledgers to which the grant is restricted.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub ledgers: BTreeSet<u32>,
-    /// Of loans and products only these, by their ids in decimal.
+    /// The products to which loan and product operations are restricted, by decimal id.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub products: BTreeSet<String>,
-    /// Up to this amount in minor units; more needs a second person.
+    /// The maximum amount per operation, in minor units. Larger amounts need a second person's approval.
     #[serde(with = "digits", skip_serializing_if = "Option::is_none")]
     pub up_to: Option<u128>,
-    /// All that the person moves alone on one day together, in minor units; more needs a second person.
+    /// The maximum total that the user may move without approval per day, in minor units. Anything more needs
+    /// a second person's approval.
     #[serde(with = "digits", skip_serializing_if = "Option::is_none")]
     pub per_day: Option<u128>,
 }
 
 impl Scope {
-    /// Whether it reaches everywhere.
+    /// Returns whether the scope is unrestricted.
     pub fn is_unrestricted(&self) -> bool {
         *self == Self::default()
     }
 
-    /// A role with how far it reaches, for people: `teller, in CNY, alone up to 500.00 CNY`.
+    /// Describes a role and its scope for display, such as `teller, in CNY, alone up to 500.00 CNY`.
     pub fn describe(&self, role: Role) -> String {
         let mut description = role.name().replace('_', " ");
         if !self.ledgers.is_empty() {
@@ -79,35 +80,36 @@ impl Scope {
     }
 }
 
-/// A change of what somebody may do, without who asks for it and when.
+/// A command that changes a principal's roles. It does not include the caller or the time.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum AccessCommand {
-    /// A role is given.
+    /// Grants a role.
     Grant {
-        /// To whom.
+        /// The grantee.
         principal: Principal,
-        /// Which.
+        /// The role to grant.
         role: Role,
-        /// How far it reaches.
+        /// The scope of the grant.
         #[serde(default)]
         scope: Scope,
-        /// The person behind this name, where it is another name of somebody who has one: the two count as one pair of eyes.
+        /// The person for whom this principal is an alias. The two count as one person for maker-checker
+        /// approval.
         #[serde(default)]
         person: Option<Principal>,
     },
-    /// A role is taken, or all.
+    /// Revokes one role or all roles.
     Revoke {
-        /// From whom.
+        /// The principal who loses the role.
         principal: Principal,
-        /// Which; absent is all.
+        /// The role to revoke, or all roles if absent.
         #[serde(default)]
         role: Option<Role>,
     },
 }
 
 impl fmt::Display for AccessCommand {
-    /// For people.
+    /// Formats the command for display.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Grant { principal, role, scope, person } => {
@@ -122,33 +124,33 @@ impl fmt::Display for AccessCommand {
     }
 }
 
-/// A role that somebody has, or had.
+/// A current or past role grant.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Grant {
-    /// Who.
+    /// The grantee.
     pub principal: Principal,
-    /// What.
+    /// The granted role.
     pub role: Role,
-    /// How far it reaches.
+    /// The scope of the grant.
     #[serde(default)]
     pub scope: Scope,
-    /// Since when, in milliseconds since 1970.
+    /// The time of the grant, in milliseconds since 1970.
     pub granted_at: u64,
-    /// Who granted it; absent where the cluster did not know.
+    /// The grantor, or absent if the cluster could not identify them.
     pub granted_by: Option<Principal>,
-    /// The second person, where one was needed.
+    /// The approver, if approval was needed.
     #[serde(default)]
     pub released_by: Option<Principal>,
-    /// Until when; absent while it holds.
+    /// The time of revocation, or absent while the grant is active.
     #[serde(default)]
     pub revoked_at: Option<u64>,
-    /// Who revoked it.
+    /// The principal who revoked the grant.
     #[serde(default)]
     pub revoked_by: Option<Principal>,
 }
 
 impl Grant {
-    /// Whether it held at a moment.
+    /// Returns whether the grant was active at a point in time.
     pub fn was_active_at(&self, at: u64) -> bool {
         self.granted_at <= at && self.revoked_at.is_none_or(|until| at < until)
     }

@@ -1,13 +1,13 @@
-//! Signing requests of people and programs: the holder keeps the key, and hands over the request alone. The cluster's authority signs it
-//! (`fen_net::Authority`).
+//! Certificate signing requests for users and services. The holder keeps the private key and submits only the
+//! request, which the cluster's CA signs (`fen_net::Authority`).
 
 use crate::Principal;
 use rcgen::{CertificateParams, DnType, KeyPair};
 
-/// A new key and the request for its certificate, both in PEM.
+/// Generates a key and a certificate signing request for it, both in PEM.
 ///
 /// # Errors
-/// No key can be drawn.
+/// Returns an error if the key cannot be generated.
 pub fn request(principal: &Principal) -> Result<(String, String), String> {
     let to_message = |error: rcgen::Error| error.to_string();
     let key = KeyPair::generate().map_err(to_message)?;

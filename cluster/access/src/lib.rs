@@ -1,13 +1,15 @@
-//! Who may do what, who asked for it, and who let them. Knows no network and no books: the cluster's gateway asks it.
+//! Access control: authorisation, caller attribution and approvals. The crate has no dependency on the
+//! network or the ledger; the cluster's gateway calls it.
 //!
-//! [`principal`] says who somebody is, by a certificate or by a [`token`] of the bank's own issuer. [`operation`] has the one
-//! table of everything that can be asked for, with the permission that it needs; [`role`] the permissions of each role.
-//! [`access`] is what the cluster's directory keeps: grants and [proposals](proposal); [`shard_grants`] what each shard's log has
-//! of them. [`check`] judges one request by either, and [`audit`] keeps what became of it.
+//! [`principal`] identifies a caller by a certificate or by a [`token`] from the bank's own issuer.
+//! [`operation`] has the single table of all operations and the permission that each needs, and [`role`] has
+//! the permissions of each role. [`access`] is the state that the cluster directory stores: grants and
+//! [proposals](proposal). [`shard_grants`] is the copy in each shard's log. [`check`] authorises a request
+//! against either, and [`audit`] records the outcome.
 //!
-//! **Invariants.** What is not granted is refused, once grants are in force. A proposal is released by another person than
-//! the one who made it, under whatever names they come. [`access::Access`] changes by its changes alone, without a clock of
-//! its own, so that every member of the directory has the same.
+//! **Invariants.** Once grants are enforced, anything not granted is denied. A proposal must be approved by a
+//! different person from the one who made it, regardless of aliases. [`access::Access`] is a deterministic
+//! state machine with no clock of its own, so every replica of the cluster directory has the same state.
 
 pub mod access;
 pub mod allowed_sums;

@@ -1,17 +1,17 @@
-//! Everything that can be asked of a cluster: **the one table** of operations, the permission that each needs, and whether a
-//! second person has to agree.
+//! **The single table** of all cluster operations, with the permission that each needs and whether it needs
+//! maker-checker approval.
 //!
-//! A new operation is a new row, which decides both. The cluster's calls, commands and orders are turned into
-//! operations by matches without a wildcard, so that a new one does not compile before it has a row here.
+//! A new operation needs a new row, which specifies both. The cluster's calls and commands are mapped to
+//! operations by exhaustive matches, so a new one does not compile until it has a row here.
 
 use crate::role::Permission;
 
-/// When a second person has to release what one has asked for.
+/// The condition under which an operation needs a second person's approval.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ApprovalPolicy {
     /// Never.
     Never,
-    /// Where it exceeds the largest amount of the grant.
+    /// When the amount exceeds the grant's limit.
     AboveAmount,
     /// Always.
     Always,
@@ -19,27 +19,28 @@ pub enum ApprovalPolicy {
 
 macro_rules! operations {
     ($($(#[$doc:meta])* $operation:ident $name:literal $permission:ident $second:ident,)*) => {
-        /// What can be asked for.
+        /// An operation that can be requested.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
         pub enum Operation {
             $($(#[$doc])* $operation,)*
         }
 
         impl Operation {
-            /// All of them, in the order of the table.
+            /// All operations, in table order.
             pub const ALL: &[Self] = &[$(Self::$operation,)*];
 
-            /// As programs and the audit stream name it; what `fen exec` has a name for bears that.
+            /// Returns the name used by clients and in the audit log. It matches the `fen exec` name where
+            /// there is one.
             pub const fn name(self) -> &'static str {
                 match self { $(Self::$operation => $name,)* }
             }
 
-            /// What it needs.
+            /// Returns the required permission.
             pub const fn permission(self) -> Permission {
                 match self { $(Self::$operation => Permission::$permission,)* }
             }
 
-            /// Whether a second person has to agree.
+            /// Returns the condition under which approval is needed.
             pub const fn second(self) -> ApprovalPolicy {
                 match self { $(Self::$operation => ApprovalPolicy::$second,)* }
             }
@@ -48,113 +49,113 @@ macro_rules! operations {
 }
 
 operations! {
-    // Customers and their money, read.
-    /// Accounts, balances, reservations.
+    // Reads of customer data.
+    /// Reads accounts, balances and reservations.
     ReadAccounts "read_accounts" ReadCustomers Never,
-    /// Transfers and statements.
+    /// Reads transfers and statements.
     ReadTransfers "read_transfers" ReadCustomers Never,
-    /// What payers wrote in payment files.
+    /// Reads the remittance texts of payment files.
     ReadTexts "read_texts" ReadCustomers Never,
-    /// Names and whatever else the customer file has.
+    /// Reads names and other details in the customer file.
     ReadNames "read_names" ReadCustomers Never,
-    /// Loans and what they posted.
+    /// Reads loans and their postings.
     ReadLoans "read_loans" ReadCustomers Never,
-    /// Searches over all customers.
+    /// Searches across all customers.
     Search "search" ReadCustomers Never,
-    /// All records of a range.
+    /// Exports all records in a range.
     Export "export" ReadCustomers Never,
-    /// Everything that happens, as it happens.
+    /// Follows the change feed.
     ReadFeed "feed" FollowFeed Never,
-    /// That a record is part of history.
+    /// Proves that a record is included in history.
     Prove "prove" ReadCustomers Never,
-    // Sums.
-    /// Trial balance, general ledger, turnover, portfolio.
+    // Aggregates.
+    /// Reads the trial balance, general ledger, turnover and portfolio.
     ReadSums "read_sums" ReadAggregates Never,
-    /// What a digest says of each shard.
+    /// Reads the digest of each shard.
     ReadHeads "read_heads" ReadAggregates Never,
-    /// Products, the business date, how far day-end is.
+    /// Reads products, the business date and day-end progress.
     ReadProducts "read_products" View Never,
 
     // Accounts and transfers.
-    /// New accounts, with opening balances where they have some.
+    /// Creates accounts, with optional opening balances.
     CreateAccounts "create_accounts" OpenAccounts AboveAmount,
-    /// Payments and reservations.
+    /// Creates payments and reservations.
     CreateTransfers "create_transfers" Pay AboveAmount,
-    /// Posts or voids reservations that were made together.
+    /// Posts or voids a chain of reservations.
     EndReservations "end_reservations" Pay AboveAmount,
-    /// How far an account may be overdrawn; also an account that is opened without any limit.
+    /// Sets an account's overdraft limit, or opens an account without any limit.
     SetLimits "set_limits" Lend Always,
 
-    // Loans, by the names of `fen exec`.
-    /// A line of credit.
+    // Loans, named as in `fen exec`.
+    /// Opens a credit line.
     OpenLine "open_line" Lend AboveAmount,
-    /// Pays a loan out.
+    /// Disburses a loan.
     Disburse "disburse" Lend AboveAmount,
-    /// Takes a repayment.
+    /// Collects a repayment.
     Repay "repay" TakeRepayments AboveAmount,
-    /// Takes an early repayment.
+    /// Collects a prepayment.
     Prepay "prepay" TakeRepayments AboveAmount,
-    /// Takes what comes back after a write-off.
+    /// Collects a recovery after a write-off.
     Recover "recover" TakeRepayments AboveAmount,
-    /// A fee or a penalty.
+    /// Charges a fee or a penalty.
     Charge "charge" Lend AboveAmount,
-    /// Forgives fees or penalties.
+    /// Waives fees or penalties.
     Waive "waive" Lend AboveAmount,
-    /// Takes an event back.
+    /// Reverses an event.
     Reverse "reverse" Lend AboveAmount,
-    /// Gives back a repayment that the payer's bank called back.
+    /// Returns a repayment that the payer's bank has recalled.
     Chargeback "chargeback" Lend AboveAmount,
-    /// Pays out what was paid too much.
+    /// Refunds an overpayment.
     Refund "refund" Lend AboveAmount,
-    /// Another schedule.
+    /// Changes a loan's schedule.
     Reschedule "reschedule" Lend Never,
-    /// Gives a loan up as an asset.
+    /// Charges off a loan.
     ChargeOff "charge_off" Lend Always,
-    /// Gives up what is outstanding.
+    /// Writes off the outstanding balance.
     WriteOff "write_off" Lend Always,
     /// Sells a loan.
     SellLoan "sell" Lend Always,
-    /// A version of a product.
+    /// Registers a product version.
     PutProduct "put_product" OwnProducts Always,
-    /// Has an account earn interest.
+    /// Makes an account earn interest.
     OpenDeposit "open_deposit" OpenAccounts Never,
-    /// Has it earn no more.
+    /// Stops an account from earning interest.
     CloseDeposit "close_deposit" OpenAccounts Never,
-    /// What an account's money may be spent on.
+    /// Sets an account's spending rule.
     SetRule "set_rule" Lend Never,
-    /// Frees an account's money again.
+    /// Removes an account's spending rule.
     EndRule "end_rule" Lend Always,
-    /// Holds money on an account, as a court orders.
+    /// Places a hold on an account, for example under a court order.
     Hold "hold" Lend Never,
-    /// Lets it go again.
+    /// Releases a hold.
     Release "release" Lend Always,
-    /// What a model decided about a loan.
+    /// Records a model's credit decision.
     RecordDecision "record_decision" Lend Never,
-    /// Ends a customer's consent to the use of shared facts.
+    /// Withdraws a customer's consent to the use of shared data.
     WithdrawConsent "withdraw_consent" OpenAccounts Never,
-    /// From which day a transfer of a deposit counts, and what interest that makes.
+    /// Changes the value date of a transfer on a deposit, with the resulting interest correction.
     ValueTransfer "value_transfer" Lend AboveAmount,
-    /// Moves what an account has too much to another one of its customer's at day-end.
+    /// Sets up a day-end sweep of excess funds to another account of the same customer.
     SetSweep "set_sweep" OpenAccounts Never,
-    /// Ends that.
+    /// Ends a sweep.
     EndSweep "end_sweep" OpenAccounts Never,
-    /// Lets a dormant account pay again.
+    /// Reactivates a dormant account.
     ReactivateDeposit "reactivate_deposit" OpenAccounts Always,
-    /// What a customer may do with all of his accounts.
+    /// Sets the state and limits that apply to all of a customer's accounts.
     SetCustomer "set_customer" OpenAccounts Never,
-    /// Enters somebody in the customer file, or changes an entry.
+    /// Creates or updates an entry in the customer file.
     ChangeNames "change_names" OpenAccounts Never,
-    /// Destroys the key to somebody's entry there.
+    /// Destroys the key of an entry in the customer file.
     EraseCustomer "erase_customer" Lend Never,
-    /// Takes a block off a customer, or lets him pay, hold or owe more than before.
+    /// Unblocks a customer, or raises their payment, balance or debt limits.
     LiftCustomer "lift_customer_limits" Lend Never,
-    /// Closes a month or a quarter to value dates.
+    /// Closes a month or quarter to further value dates.
     ClosePeriod "close_period" RunNodes Never,
-    /// Opens it again.
+    /// Reopens a closed period.
     ReopenPeriod "reopen_period" RunNodes Always,
-    /// Confirms that an account owes another one by a day.
+    /// Confirms that one account owes another an amount by a due date.
     ConfirmReceivable "confirm_receivable" Lend AboveAmount,
-    /// Passes a part of a receivable on.
+    /// Assigns part of a receivable.
     PassReceivable "pass_receivable" Pay AboveAmount,
     /// Sells a part of a receivable.
     SellReceivable "sell_receivable" Lend AboveAmount,
@@ -162,68 +163,72 @@ operations! {
     CloseDay "day_end" RunNodes Never,
 
     // Payment files and standing instructions.
-    /// Which files there are, and how far they are.
+    /// Reads the list of payment files and their progress.
     ReadFiles "read_files" ReadFiles Never,
-    /// Enters a file.
+    /// Submits a file.
     SubmitFile "submit_file" SubmitFiles Never,
-    /// Lets a file go on; another person than who submitted it.
+    /// Approves a file. The approver must not be its submitter.
     ReleaseFile "release_file" ReleaseFiles AboveAmount,
-    /// Stops a file.
+    /// Cancels a file.
     CancelFile "cancel_file" SubmitFiles Never,
-    /// Says how far a file is, or what becomes of its reservations: asked for by the program that sends its items.
+    /// Reports a file's progress or the decision on its reservations. Used by the program that sends its
+    /// items.
     ReportFile "report_file" ReportFiles Never,
-    /// Begins a day of standing instructions, and enters the file of what falls on it: who gave them was asked then.
+    /// Starts a day of standing instructions and enters the file of those that are due. They were authorised
+    /// when they were created.
     EnterStanding "enter_standing_file" ReleaseFiles Never,
-    /// Has the nodes keep what payers wrote in a file: asked for by the program that submits it or sends its items.
+    /// Stores a file's remittance texts on the nodes. Used by the program that submits the file or sends its
+    /// items.
     KeepTexts "keep_texts" StoreTexts Never,
-    /// Erases what payers wrote in a file.
+    /// Erases a file's remittance texts.
     EraseTexts "erase_texts" SubmitFiles Never,
-    /// Takes or cancels a standing instruction.
+    /// Creates or cancels a standing instruction.
     Instruct "standing_instruction" SubmitFiles Never,
 
     // Nodes and shards.
-    /// How the cluster stands.
+    /// Reads the cluster status.
     ReadStatus "status" Anyone Never,
-    /// Founds the cluster: nobody has a role by then, and it is done once.
+    /// Bootstraps the cluster. This happens once, before any role exists.
     Found "found" Anyone Never,
-    /// Hands the leadership of a group over.
+    /// Transfers the leadership of a group.
     TransferLeader "transfer_leader" RunNodes Never,
-    /// Has a node start again.
+    /// Restarts a node.
     Restart "restart" RunNodes Never,
-    /// Adds, replaces, removes or moves nodes, members and shards.
+    /// Adds, replaces, removes or moves nodes, replicas and shards.
     ChangeMembers "change_members" RunNodes Always,
-    /// Has a standby site take over, or shuts a site out. The directory itself asks for two people.
+    /// Fails over to a standby site, or fences a site. The cluster directory itself requires two people.
     SwitchSites "switch_sites" RunNodes Never,
-    /// Puts a newer behaviour in force.
+    /// Activates a newer behaviour version.
     Upgrade "upgrade" RunNodes Never,
     /// Moves old history to the archive.
     Archive "archive" RunNodes Never,
-    /// Has the books added up again.
+    /// Runs an audit of the ledger.
     Verify "verify" Verify Never,
-    /// Copies all books.
+    /// Backs up the entire ledger.
     BackUp "backup" BackUp Never,
 
-    // Access itself.
-    /// Who may do what.
+    // Access control.
+    /// Reads the grants.
     ReadAccess "read_access" ReadAccess Never,
-    /// Gives or takes a role.
+    /// Grants or revokes a role.
     Grant "grant" GrantAccess Always,
-    /// Puts grants in force.
+    /// Starts enforcing grants.
     CloseAccess "close_access" GrantAccess Never,
-    /// Has all nodes refuse certificates that the authority has revoked. Its signature is the second word.
+    /// Makes all nodes reject certificates that the CA has revoked. The CA's signature serves as the second
+    /// approval.
     RevokeCertificates "revoke_certificates" GrantAccess Never,
-    /// What waits for a second person.
+    /// Reads the proposals awaiting approval.
     ReadProposals "read_proposals" View Never,
-    /// Releases or withdraws a proposal; what it holds is judged as itself.
+    /// Approves or withdraws a proposal. The proposed operation is authorised separately.
     DecideProposal "decide_proposal" View Never,
-    /// Who did what.
+    /// Reads the audit log.
     ReadAudit "read_audit" ReadAccess Never,
-    /// A link to the console, a login by it, and its end.
+    /// Creates a console login link, logs in with it, or logs out.
     LogIn "log_in" Anyone Never,
 }
 
 impl Operation {
-    /// Whether it changes something: not what only looks.
+    /// Returns whether the operation changes state, as opposed to only reading it.
     pub const fn is_change(self) -> bool {
         match self.permission() {
             Permission::Anyone
@@ -249,7 +254,7 @@ impl Operation {
         }
     }
 
-    /// Whether it is about customers: their accounts, loans, payments and files.
+    /// Returns whether the operation concerns customers: their accounts, loans, payments or files.
     pub const fn is_about_customers(self) -> bool {
         match self.permission() {
             Permission::ReadCustomers
@@ -263,7 +268,7 @@ impl Operation {
             | Permission::ReleaseFiles
             | Permission::ReportFiles
             | Permission::StoreTexts => true,
-            // What proposals are about stands in the line.
+            // The audit log line includes the subject of the proposal.
             Permission::View => matches!(self, Self::DecideProposal | Self::ReadProposals),
             Permission::Anyone
             | Permission::ReadAggregates
@@ -276,7 +281,7 @@ impl Operation {
         }
     }
 
-    /// The one of a name.
+    /// Looks up an operation by name.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|operation| operation.name() == name)
     }

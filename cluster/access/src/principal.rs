@@ -1,27 +1,28 @@
-//! Who somebody is: `person/clerk-1`, `service/payroll`, `node/3`.
+//! Caller identities, such as `person/clerk-1`, `service/payroll` and `node/3`.
 //!
-//! A certificate names its holder by the URI `fen://person/clerk-1` among its alternative names. A node's certificate of an
-//! earlier release has no URI, and is known by its host name `node-3.fen`.
+//! A certificate identifies its holder by a URI such as `fen://person/clerk-1` in its subject alternative
+//! names. A node certificate from an earlier release has no URI and is identified by its host name, such as
+//! `node-3.fen`.
 //!
-//! **Invariant.** Two spellings are two principals only if they differ in more than case: names are kept in lower case.
+//! **Invariant.** Names are case-insensitive and are stored in lower case.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 use x509_parser::extensions::GeneralName;
 
-/// How certificates name principals.
+/// The URI scheme for principals in certificates.
 pub const SCHEME: &str = "fen://";
 
-/// The longest name.
+/// The maximum length of a name.
 const NAME_MAX: usize = 64;
 
-/// What acts under a name.
+/// The kind of a principal.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum PrincipalKind {
-    /// A human being.
+    /// A human user.
     Person,
-    /// A program of the bank's.
+    /// One of the bank's programs.
     Service,
     /// A node of the cluster.
     Node,
@@ -30,7 +31,7 @@ pub enum PrincipalKind {
 impl PrincipalKind {
     const ALL: [Self; 3] = [Self::Person, Self::Service, Self::Node];
 
-    /// As it stands before the name.
+    /// Returns the prefix used before the name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Person => "person",
@@ -40,7 +41,7 @@ impl PrincipalKind {
     }
 }
 
-/// See the module. Read from `clerk-1` too, which is a person.
+/// A caller's identity. A bare name such as `clerk-1` parses as a person.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Principal {
@@ -49,10 +50,10 @@ pub struct Principal {
 }
 
 impl Principal {
-    /// One of a kind.
+    /// Creates a principal of the given kind.
     ///
     /// # Errors
-    /// In words, where the name is none.
+    /// Returns an error message if the name is invalid.
     pub fn new(kind: PrincipalKind, name: &str) -> Result<Self, String> {
         let is_allowed = |character: char| character.is_ascii_alphanumeric() || "-_.@".contains(character);
         let is_valid_name = (1..=NAME_MAX).contains(&name.len())
@@ -67,30 +68,30 @@ impl Principal {
         Ok(Self { kind, name: name.to_ascii_lowercase() })
     }
 
-    /// What acts under the name.
+    /// Returns the principal's kind.
     pub fn kind(&self) -> PrincipalKind {
         self.kind
     }
 
-    /// As people call it: a person by the name alone.
+    /// Returns the short display form, which for a person is the bare name.
     pub fn short(&self) -> String {
         if self.kind == PrincipalKind::Person { self.name.clone() } else { self.to_string() }
     }
 
-    /// Whether somebody who types this name means this principal.
+    /// Returns whether a name typed by a user refers to this principal.
     pub fn matches_name(&self, typed: &str) -> bool {
         typed.parse().is_ok_and(|named: Self| named == *self)
     }
 
-    /// As certificates bear it.
+    /// Returns the URI used in certificates.
     pub fn uri(&self) -> String {
         format!("{SCHEME}{self}")
     }
 
-    /// Whose certificate this is, in DER; `None` where it names nobody.
+    /// Extracts the principal from a DER certificate. Returns `None` if it names none.
     ///
     /// # Errors
-    /// In words, where it cannot be read, or names several.
+    /// Returns an error message if the certificate is malformed or names several principals.
     pub fn from_certificate(der: &[u8]) -> Result<Option<Self>, String> {
         let parse_error = |error: &dyn fmt::Display| format!("the certificate cannot be read: {error}");
         let (_, certificate) =

@@ -1,31 +1,32 @@
-//! What waits for a second person: bound to the hash of its content, released by another person, expiring.
+//! Proposals for maker-checker approval. A proposal is bound to the hash of its content, must be approved by
+//! a different person, and expires.
 //!
-//! The content is what was asked for, as the gateway writes it, so that it is done as it was once it is released. The person
-//! who releases it names the hash of what was looked at. Limits: [`WAITING_MAX`] wait at once, of [`CONTENT_MAX`] bytes each;
-//! of those that have ended the last [`ENDED_MAX`] are kept.
+//! The content is the request as serialized by the gateway, so it is executed unchanged after approval. The
+//! approver supplies the hash of the content that they reviewed. Limits: at most [`PENDING_MAX`] pending
+//! proposals of [`CONTENT_MAX`] bytes each. The last [`FINISHED_MAX`] finished proposals are retained.
 
 use crate::Principal;
 use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-/// Proposals that wait at once.
+/// The maximum number of pending proposals.
 pub const PENDING_MAX: usize = 1_000;
-/// Those that have ended and are kept.
+/// The maximum number of finished proposals retained.
 pub const FINISHED_MAX: usize = 1_000;
-/// The longest content.
+/// The maximum size of the content, in bytes.
 pub const CONTENT_MAX: usize = 64 << 10;
-/// The longest reason.
+/// The maximum size of the reason, in bytes.
 pub const REASON_MAX: usize = 500;
-/// How long one waits.
+/// The time after which a pending proposal expires.
 pub const EXPIRES_AFTER_MS: u64 = 3 * 24 * 3_600 * 1_000;
 
-/// How somebody is told that what they asked for waits for a second person.
+/// Formats the message reporting that a request is awaiting approval as a proposal.
 pub fn pending_message(reason: &str, id: u64) -> String {
     format!("{reason}{PENDING_MARKER}{id}: fen approve {id}")
 }
 
-/// Which proposal such words speak of, if they do.
+/// Extracts the proposal id from such a message, if it is one.
 pub fn proposal_id_in(message: &str) -> Option<u64> {
     let (_, rest) = message.split_once(PENDING_MARKER)?;
     rest.split(':').next()?.parse().ok()
@@ -33,71 +34,71 @@ pub fn proposal_id_in(message: &str) -> Option<u64> {
 
 const PENDING_MARKER: &str = "; it waits as proposal ";
 
-/// What becomes of one.
+/// The state of a proposal.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum ProposalState {
-    /// It waits, until it expires.
+    /// Pending until it is decided or expires.
     Waiting,
-    /// It may be done.
+    /// Approved and ready to execute.
     Released {
-        /// Who let it.
+        /// The approver.
         by: Principal,
-        /// When.
+        /// The time of approval.
         at: u64,
     },
-    /// It was released, and is done: released again, nothing happens.
+    /// Approved and executed. Approving it again has no effect.
     Done {
-        /// Who let it.
+        /// The approver.
         by: Principal,
-        /// When.
+        /// The time of approval.
         at: u64,
     },
-    /// It was released, and the books refused it.
+    /// Approved, but rejected by the ledger.
     Refused {
-        /// Who let it.
+        /// The approver.
         by: Principal,
-        /// When.
+        /// The time of approval.
         at: u64,
-        /// In the books' words.
+        /// The ledger's reason for the rejection.
         why: String,
     },
-    /// It is not to be done.
+    /// Withdrawn without being executed.
     Withdrawn {
-        /// Who took it back.
+        /// The principal who withdrew it.
         by: Principal,
-        /// When.
+        /// The time of withdrawal.
         at: u64,
     },
 }
 
-/// See the module.
+/// A request awaiting maker-checker approval. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Proposal {
-    /// Names it; given when it is taken in.
+    /// The proposal's id, assigned when it is added.
     #[serde(default)]
     pub id: u64,
     /// The operation's name.
     pub operation: String,
-    /// What it is, for people.
+    /// A human-readable description.
     pub text: String,
-    /// Why, and under which reference, in the words of who asked for it.
+    /// The justification and reference, as given by the requester.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    /// What is to be done, as the gateway reads it.
+    /// The request to execute, in the gateway's format.
     pub content: String,
-    /// Who asked for it.
+    /// The requester.
     pub by: Principal,
-    /// When, in milliseconds since 1970.
+    /// The creation time, in milliseconds since 1970.
     pub made_at: u64,
-    /// Until when it can be released.
+    /// The deadline for approval.
     pub expires_at: u64,
-    /// What became of it.
+    /// The current state.
     pub state: ProposalState,
 }
 
 impl Proposal {
-    /// A new one.
+    /// Creates a pending proposal.
     pub fn new(operation: crate::Operation, text: String, content: String, by: Principal, at: u64) -> Self {
         Self {
             id: 0,
@@ -112,7 +113,7 @@ impl Proposal {
         }
     }
 
-    /// What a second person binds their word to: the SHA-256 of operation and content.
+    /// Returns the hash to which an approval is bound: the SHA-256 of the operation and content.
     pub fn hash(&self) -> String {
         let mut hasher = Sha256::new();
         hasher.update(self.operation.as_bytes());
@@ -121,7 +122,7 @@ impl Proposal {
         HEXLOWER.encode(&hasher.finalize())
     }
 
-    /// Who decided about it, if somebody did.
+    /// Returns the principal who decided the proposal, if any.
     pub fn decided_by(&self) -> Option<&Principal> {
         match &self.state {
             ProposalState::Waiting => None,
@@ -132,14 +133,14 @@ impl Proposal {
         }
     }
 
-    /// Leaves out what the books said of it: for who may not see whom it is about.
+    /// Removes the ledger's rejection reason, for viewers who may not see the customer concerned.
     pub fn hide_reason(&mut self) {
         if let ProposalState::Refused { why: reason, .. } = &mut self.state {
             reason.clear();
         }
     }
 
-    /// Why the books refused it, if they did.
+    /// Returns the ledger's reason, if it rejected the proposal.
     pub fn rejection(&self) -> Option<&str> {
         match &self.state {
             ProposalState::Refused { why: reason, .. } => Some(reason),
@@ -150,7 +151,7 @@ impl Proposal {
         }
     }
 
-    /// How it stands at a moment, in one word.
+    /// Returns the status at a point in time, as a single word.
     pub fn status_at(&self, now: u64) -> &'static str {
         match self.state {
             ProposalState::Waiting if now >= self.expires_at => "expired",
@@ -163,7 +164,7 @@ impl Proposal {
     }
 }
 
-/// All that are kept.
+/// All retained proposals.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Proposals {
@@ -172,17 +173,17 @@ pub struct Proposals {
 }
 
 impl Proposals {
-    /// All that are kept, oldest first.
+    /// Iterates over all retained proposals, oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &Proposal> {
         self.list.iter()
     }
 
-    /// One of them.
+    /// Returns a proposal by id.
     pub fn get(&self, id: u64) -> Option<&Proposal> {
         self.list.iter().find(|proposal| proposal.id == id)
     }
 
-    /// The one that waits with the same content, of the same principal.
+    /// Returns the pending proposal with the same content and requester.
     pub fn find_pending_duplicate(&self, other: &Proposal) -> Option<&Proposal> {
         self.list.iter().rev().find(|proposal| {
             proposal.status_at(other.made_at) == "waiting"
@@ -192,7 +193,7 @@ impl Proposals {
         })
     }
 
-    /// The second person who has released the same, of the same principal, not long ago.
+    /// Returns the approver of a recent proposal with the same content and requester.
     pub fn approver_of_duplicate(&self, other: &Proposal) -> Option<&Principal> {
         let is_same = |proposal: &&Proposal| {
             proposal.by == other.by
@@ -213,7 +214,7 @@ impl Proposals {
         })
     }
 
-    /// Takes one in. What waits already is not taken twice.
+    /// Adds a proposal, unless an identical one is already pending.
     pub(crate) fn add(&mut self, proposal: Proposal) -> Result<(), String> {
         if self.find_pending_duplicate(&proposal).is_some() {
             return Ok(());
@@ -243,17 +244,18 @@ impl Proposals {
         Ok(())
     }
 
-    /// One that can be decided about.
+    /// Returns a proposal that can still be decided.
     pub(crate) fn decidable(&self, id: u64, now: u64) -> Result<&Proposal, String> {
         let proposal = self.get(id).ok_or_else(|| format!("there is no proposal {id}"))?;
         match proposal.status_at(now) {
-            // One that was released and not done, as a node was lost, is released once more.
+            // A proposal that was approved but not executed, because a node failed, can be approved again.
             "waiting" | "released" => Ok(proposal),
             finished => Err(format!("proposal {id} is {finished}: ask for it again")),
         }
     }
 
-    /// Its maker says why, once: who looks at it is to see the same words until it is decided.
+    /// Sets the requester's reason. It can be set only once, so that reviewers see the same text until the
+    /// proposal is decided.
     pub(crate) fn set_reason(&mut self, id: u64, by: &Principal, reason: String) -> Result<(), String> {
         if reason.len() > REASON_MAX {
             return Err(format!("a reason has {REASON_MAX} bytes at most"));
@@ -292,12 +294,12 @@ impl Proposals {
         Ok(())
     }
 
-    /// Whether one was released and is done.
+    /// Returns whether a proposal was approved and executed.
     pub fn is_done(&self, id: u64) -> bool {
         self.get(id).is_some_and(|proposal| matches!(proposal.state, ProposalState::Done { .. }))
     }
 
-    /// One that was released is done, or was refused by the books, with the reason.
+    /// Marks an approved proposal as executed, or as rejected by the ledger with the given reason.
     pub(crate) fn finish(&mut self, id: u64, rejected: Option<String>) {
         let proposal = self.list.iter_mut().find(|proposal| proposal.id == id);
         if let Some(proposal) = proposal

@@ -1,4 +1,4 @@
-//! What clients ask a cluster about access, and what they hear: JSON, the same for `fen access`, gRPC and the console.
+//! Access control requests and responses. The same JSON is used by `fen access`, gRPC and the console.
 
 use crate::access::{AccessCommand, Grant};
 use crate::audit::{AuditEntry, AuditQuery};
@@ -6,131 +6,134 @@ use crate::principal::Principal;
 use crate::proposal::Proposal;
 use serde::{Deserialize, Serialize};
 
-/// One thing that a proposal would change, in words and major units.
+/// One change that a proposal would make, as text with amounts in major units.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ProposalEffect {
-    /// Such as `account 1001`, or `overdraft of account 1002`.
+    /// The subject, such as `account 1001` or `overdraft of account 1002`.
     pub what: String,
-    /// As it stands.
+    /// The current value.
     pub before: String,
-    /// As it would be.
+    /// The value after the change.
     pub after: String,
 }
 
-/// A proposal as one person may see it, with what it would change if it were released at once.
+/// A proposal as visible to one user, with the changes that it would make if approved now.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct ProposalView {
     /// The proposal.
     #[serde(flatten)]
     pub proposal: Proposal,
-    /// What it would change.
+    /// The changes that it would make.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub effects: Vec<ProposalEffect>,
-    /// Whether who asks may release it.
+    /// Whether the caller may approve it.
     #[serde(default)]
     pub may_release: bool,
-    /// Whether who asks may withdraw it.
+    /// Whether the caller may withdraw it.
     #[serde(default)]
     pub may_withdraw: bool,
-    /// Whether it is about customers whom who asks does not see: then only that it is there is told.
+    /// Whether it concerns customers that the caller may not see. If so, only its existence is reported.
     #[serde(default)]
     pub is_hidden: bool,
 }
 
-/// A question or a command.
+/// An access control query or command.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum Request {
-    /// Gives or takes a role.
+    /// Grants or revokes a role.
     Order(AccessCommand),
-    /// Puts grants in force.
+    /// Starts enforcing grants.
     Close,
-    /// The certificates on these lists (X.509 CRL, PEM) are revoked: every node refuses them, and closes their connections.
+    /// Revokes the certificates on these lists (X.509 CRL, PEM). Every node rejects them and closes their
+    /// connections.
     RevokeCertificates {
-        /// As the authority has signed them.
+        /// The lists, as signed by the CA.
         lists: String,
     },
-    /// The lists of revoked certificates that the cluster goes by; answered by [`AccessReply::Revoked`].
+    /// Returns the certificate revocation lists in effect. The reply is [`AccessReply::Revoked`].
     Revoked,
-    /// All grants there ever were; answered by [`AccessReply::List`].
+    /// Lists all current and past grants. The reply is [`AccessReply::List`].
     List,
-    /// What waits for a second person, or did; answered by [`AccessReply::Proposals`].
+    /// Lists pending and past proposals. The reply is [`AccessReply::Proposals`].
     Proposals,
-    /// Says why one's own proposal is to be done, for who releases it.
+    /// Sets the reason on the caller's own proposal, for the approver to read.
     Reason {
-        /// Which.
+        /// The proposal's id.
         id: u64,
-        /// Why, and under which reference.
+        /// The justification and reference.
         reason: String,
     },
-    /// Lets a proposal be done, and does it.
+    /// Approves a proposal and executes it.
     Release {
-        /// Which.
+        /// The proposal's id.
         id: u64,
-        /// Of what was looked at.
+        /// The hash of the content that was reviewed.
         hash: String,
     },
-    /// Takes a proposal back.
+    /// Withdraws a proposal.
     Withdraw {
-        /// Which.
+        /// The proposal's id.
         id: u64,
     },
-    /// Lines of the audit stream of the node that is asked; answered by [`AccessReply::Audit`].
+    /// Queries the audit log of the receiving node. The reply is [`AccessReply::Audit`].
     Audit(AuditQuery),
-    /// Lines of the audit streams of all nodes; answered by [`AccessReply::AuditOfAll`].
+    /// Queries the audit logs of all nodes. The reply is [`AccessReply::AuditOfAll`].
     AuditOfAll(AuditQuery),
-    /// Who asked for transfers, by their ids in decimal; answered by [`AccessReply::AskedBy`].
+    /// Looks up the callers who submitted transfers, by decimal id. The reply is [`AccessReply::AskedBy`].
     AskedBy(Vec<String>),
-    /// Who opened accounts, by their ids in decimal; answered by [`AccessReply::AskedBy`].
+    /// Looks up the callers who opened accounts, by decimal id. The reply is [`AccessReply::AskedBy`].
     OpenedBy(Vec<String>),
-    /// About the customer file, in the JSON of `fen_customers::CustomerRequest`; answered by [`AccessReply::Customers`].
+    /// A customer file request, in the JSON of `fen_customers::CustomerRequest`. The reply is
+    /// [`AccessReply::Customers`].
     Customers(serde_json::Value),
-    /// A link that logs one browser in to the console of the node that is asked, as who asks; answered by [`AccessReply::Link`].
+    /// Creates a link that logs one browser in to the receiving node's console as the caller. The reply is
+    /// [`AccessReply::Link`].
     Link,
 }
 
-/// The answer.
+/// The response to an access control request.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AccessReply {
-    /// It is done.
+    /// The command was executed.
     Done {
-        /// What became of it, in words.
+        /// A message describing the result.
         text: String,
     },
-    /// Grants, and how strictly they are taken.
+    /// The grants and the enforcement mode.
     List {
         /// `open`, `watched` or `closed`.
         mode: String,
-        /// Whom the cluster takes the asker for.
+        /// The caller's identity, as seen by the cluster.
         you: Option<Principal>,
-        /// In the order in which they were given.
+        /// The grants, in order of creation.
         grants: Vec<Grant>,
     },
     /// Proposals, oldest first.
     Proposals(Vec<ProposalView>),
-    /// Lists of revoked certificates (X.509 CRL, PEM); empty where there are none.
+    /// The certificate revocation lists (X.509 CRL, PEM), or empty if there are none.
     Revoked {
-        /// As their authorities have signed them.
+        /// The lists, as signed by their CAs.
         lists: String,
     },
-    /// Lines, oldest first.
+    /// Audit log lines, oldest first.
     Audit(Vec<AuditEntry>),
-    /// Lines of all nodes.
+    /// The audit log lines of all nodes.
     AuditOfAll {
-        /// Oldest first.
+        /// The lines, oldest first.
         lines: Vec<AuditEntry>,
-        /// Nodes that did not tell theirs, each with the reason.
+        /// The nodes that did not respond, each with the reason.
         silent: Vec<(u64, String)>,
     },
-    /// In history's words, with the second person where there was one; empty where nobody was named, absent where it was not
-    /// recorded.
+    /// The callers as recorded in history, including any approver. An entry is empty for an anonymous caller,
+    /// and absent if not recorded.
     AskedBy(Vec<Option<String>>),
-    /// In the JSON of `fen_customers::CustomerReply`.
+    /// A customer file response, in the JSON of `fen_customers::CustomerReply`.
     Customers(serde_json::Value),
-    /// Works once, for an hour.
+    /// A single-use link that is valid for one hour.
     Link {
-        /// The whole address.
+        /// The complete URL.
         url: String,
     },
 }

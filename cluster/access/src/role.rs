@@ -1,55 +1,57 @@
-//! Roles, and the permissions that each has.
+//! Roles and their permissions.
 //!
-//! **Separation of duties.** The security officer grants and can neither pay nor see customers; the operator runs nodes and
-//! sees no customers; the auditor sees everything and changes nothing. A test holds the table to these three.
+//! **Separation of duties.** The security officer grants roles but can neither pay nor see customers. The
+//! operator runs nodes but cannot see customers. The auditor sees everything but changes nothing. A test
+//! checks the table against these three rules.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::str::FromStr;
 
-/// What operations need; see [`operation`](crate::operation).
+/// A permission that operations require. See [`operation`](crate::operation).
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[repr(u8)]
 pub enum Permission {
-    /// Every caller who is let in, with a role or without: how the cluster stands. So an operator's first look never fails.
+    /// Held by every admitted caller, with or without a role. It covers the cluster status, so an operator's
+    /// first check never fails.
     Anyone,
-    /// Holders of any role: products, what waits for a second person.
+    /// Held by every role. It covers products and proposals.
     View,
-    /// Customers, their accounts, transfers and loans.
+    /// Reading customers and their accounts, transfers and loans.
     ReadCustomers,
-    /// What the bank adds up to.
+    /// Reading bank-wide totals.
     ReadAggregates,
-    /// Payment files.
+    /// Reading payment files.
     ReadFiles,
-    /// New accounts.
+    /// Opening accounts.
     OpenAccounts,
-    /// Payments and reservations.
+    /// Making payments and reservations.
     Pay,
-    /// Money that comes back from borrowers.
+    /// Collecting repayments from borrowers.
     TakeRepayments,
-    /// Loans, limits, and what becomes of them.
+    /// Managing loans and limits.
     Lend,
-    /// Products.
+    /// Managing products.
     OwnProducts,
-    /// Enters, stops and instructs.
+    /// Submitting and cancelling files, and managing standing instructions.
     SubmitFiles,
-    /// Lets files go on.
+    /// Approving files.
     ReleaseFiles,
-    /// Says how far files are.
+    /// Reporting the progress of files.
     ReportFiles,
-    /// Sends payers' names and texts to the nodes.
+    /// Uploading payers' names and remittance texts to the nodes.
     StoreTexts,
-    /// Nodes, shards, days.
+    /// Operating nodes and shards, and closing days.
     RunNodes,
-    /// Has the books added up again.
+    /// Running an audit of the ledger.
     Verify,
-    /// Copies of all books.
+    /// Backing up the entire ledger.
     BackUp,
-    /// Grants, and who did what.
+    /// Reading grants and the audit log.
     ReadAccess,
-    /// Changes grants.
+    /// Changing grants.
     GrantAccess,
-    /// Everything that happens, as it happens.
+    /// Following the change feed.
     FollowFeed,
 }
 
@@ -58,10 +60,10 @@ pub enum Permission {
 pub struct Permissions(u32);
 
 impl Permissions {
-    /// Nothing.
+    /// The empty set.
     pub const NONE: Self = Self(0);
 
-    /// These.
+    /// Creates a set from a list.
     pub const fn of(permissions: &[Permission]) -> Self {
         let (mut bits, mut index) = (0, 0);
         while index < permissions.len() {
@@ -71,46 +73,46 @@ impl Permissions {
         Self(bits)
     }
 
-    /// Both.
+    /// Returns the union of two sets.
     #[must_use]
     pub const fn with(self, other: Self) -> Self {
         Self(self.0 | other.0)
     }
 
-    /// Whether it is among them.
+    /// Returns whether the set contains a permission.
     pub const fn has(self, permission: Permission) -> bool {
         self.0 & (1 << permission as u8) != 0
     }
 }
 
-/// What somebody is in the bank.
+/// A job role in the bank.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Role {
-    /// Looks customers up.
+    /// Looks up customers.
     Reader,
-    /// Opens accounts, pays, takes repayments.
+    /// Opens accounts, makes payments and collects repayments.
     Teller,
-    /// Lends, and decides what becomes of loans.
+    /// Originates and manages loans.
     LoanOfficer,
     /// Submits payment files.
     Submitter,
-    /// Releases them, and has them carried out.
+    /// Approves payment files and executes them.
     Releaser,
-    /// Decides what products are.
+    /// Defines products.
     ProductOwner,
-    /// Runs nodes and closes days; sees no customers.
+    /// Runs nodes and closes days, but cannot see customers.
     Operator,
-    /// Sees everything, changes nothing; copies books.
+    /// Reads everything and takes backups, but changes nothing.
     Auditor,
-    /// Grants; neither pays nor sees customers.
+    /// Grants roles, but can neither pay nor see customers.
     SecurityOfficer,
-    /// Carries the change feed out; looks nobody up.
+    /// Forwards the change feed, but cannot look up customers.
     Relay,
 }
 
 impl Role {
-    /// All of them.
+    /// All roles.
     pub const ALL: [Self; 10] = [
         Self::Reader,
         Self::Teller,
@@ -124,7 +126,7 @@ impl Role {
         Self::Relay,
     ];
 
-    /// As commands and files name it.
+    /// Returns the name used in commands and files.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Reader => "reader",
@@ -140,7 +142,7 @@ impl Role {
         }
     }
 
-    /// What it may do.
+    /// Returns the role's permissions.
     pub const fn permissions(self) -> Permissions {
         use Permission as May;
         match self {
@@ -202,7 +204,7 @@ impl Role {
         }
     }
 
-    /// Which roles have a permission, in words.
+    /// Returns the names of the roles that have a permission, for messages.
     pub fn names_with(permission: Permission) -> String {
         let matching = Self::ALL.into_iter().filter(|role| role.permissions().has(permission));
         matching.map(Self::name).collect::<Vec<_>>().join(" or ")

@@ -1,11 +1,12 @@
-//! Grants as a shard's log has them: who may do what from a place of the log on.
+//! Grants as recorded in a shard's log: the permissions that apply from a given log position.
 //!
-//! The directory's grants come into each shard's log as [`Update`]s, in the order of their changes, and every replica judges
-//! what stands behind one by it. So a role that was taken away cannot be used any more once the shard has heard of it, whichever
-//! node a caller asks.
+//! The cluster directory's grants are appended to each shard's log as [`Update`]s, in the order of their
+//! changes, and every replica uses an update to authorise the entries that follow it. A revoked role is
+//! therefore unusable as soon as the shard has applied the update, whichever node the caller contacts.
 //!
-//! **Invariants.** It changes by [`ShardGrants::take`] alone, and an update that comes twice changes nothing. What was put in
-//! force stays so. A copy of another shard's books judges nobody by that shard's grants: [`ShardGrants::is_of`].
+//! **Invariants.** The grants change only through [`ShardGrants::apply`], and applying an update twice has no
+//! effect. Once enforcement is on, it stays on. A ledger copied from another shard never authorises with that
+//! shard's grants; see [`ShardGrants::is_current_for`].
 
 use crate::allowed_sums::{AllowedSums, SumCommand, SumReply};
 use crate::check::{ApprovalRole, PermissionTable, EffectivePermissions, Rejection};
@@ -17,61 +18,61 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// A role that somebody has.
+/// A role held by a principal.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct HeldRole {
-    /// Which.
+    /// The role.
     pub role: Role,
-    /// How far it reaches.
+    /// The role's scope.
     #[serde(default, skip_serializing_if = "Scope::is_unrestricted")]
     pub scope: Scope,
-    /// Who granted it.
+    /// The principal that granted it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub granted_by: Option<Principal>,
-    /// The second person, where one was needed.
+    /// The approver, if maker-checker approval was required.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub released_by: Option<Principal>,
 }
 
-/// All that somebody may do from here on.
+/// A principal's complete set of roles from this point on.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Entitlement {
-    /// Who.
+    /// The principal.
     pub who: Principal,
-    /// The person behind the name, where it is another name of somebody.
+    /// The person behind the principal, if it is an alias.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<Principal>,
-    /// None, where all were taken.
+    /// The roles. Empty if all were revoked.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<HeldRole>,
 }
 
-/// An entry of a shard's log, in JSON.
+/// A grants update in a shard's log, encoded as JSON.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Update {
-    /// How many of the directory's changes it has with this one.
+    /// The number of cluster directory changes included up to this update.
     pub version: u32,
-    /// Whether these are all that there were when it was made.
+    /// Whether this update included all changes that existed when it was created.
     pub is_last: bool,
-    /// Whether what is not granted is refused from here on; there is no way back.
+    /// Whether anything not granted is denied from now on. This cannot be undone.
     pub is_closed: bool,
-    /// Whose roles are others than before.
+    /// The principals whose roles changed.
     pub changed: Vec<Entitlement>,
 }
 
-/// Who asked for a command, and who let them, as history has it: `person/li, released by person/wu`.
+/// The requester and approver of a command, as recorded in history: `person/li, released by person/wu`.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Requesters {
-    /// `None` where nobody was named.
+    /// The requester, or `None` if anonymous.
     pub requester: Option<Principal>,
-    /// The second person, where there was one.
+    /// The approver, if there was one.
     pub released_by: Option<Principal>,
 }
 
-/// Between the two.
+/// The separator between requester and approver.
 const RELEASED_BY: &str = ", released by ";
 
 impl fmt::Display for Requesters {
@@ -82,7 +83,7 @@ impl fmt::Display for Requesters {
 }
 
 impl Requesters {
-    /// From history's words; what is no name is nobody.
+    /// Parses the text recorded in history. An invalid name becomes `None`.
     pub fn parse(text: &str) -> Self {
         let (requester, released_by) = text.split_once(RELEASED_BY).unwrap_or((text, ""));
         let parse_name = |name: &str| name.parse().ok().filter(|_| !name.is_empty());
@@ -90,29 +91,29 @@ impl Requesters {
     }
 }
 
-/// What is kept; powers follow from it.
+/// The persisted state, from which permissions are derived.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct ShardGrantsState {
-    /// Whose log has all of it.
+    /// The shard whose log contains the complete grants.
     shard: u32,
     version: u32,
     is_closed: bool,
     entitled: BTreeMap<Principal, Entitlement>,
-    /// What people have moved alone today, for those whose grants name a sum for a day.
+    /// The amounts moved today without approval, for people whose grants have a daily limit.
     #[serde(default, skip_serializing_if = "DaySums::is_empty")]
     moved: DaySums,
-    /// What they are allowed to move on all shards together: on the first one alone.
+    /// The amounts that they may move across all shards. Stored only on the first shard.
     #[serde(default, skip_serializing_if = "AllowedSums::is_empty")]
     allowed: AllowedSums,
-    /// The customers whose limits are a teller's own, the latest last.
+    /// The customers whose limits were set by a teller, most recent last.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     limited_by_tellers: Vec<u128>,
 }
 
-/// Customers whose limits are remembered as a teller's own.
+/// Maximum number of customers remembered as having teller-set limits.
 const TELLER_LIMITED_MAX: usize = 1_024;
 
-/// See the module.
+/// A shard's grants. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(from = "ShardGrantsState", into = "ShardGrantsState")]
 pub struct ShardGrants {
@@ -141,13 +142,13 @@ fn powers(entitled: &Entitlement) -> EffectivePermissions {
 }
 
 impl ShardGrants {
-    /// Takes an update of this shard's log. Whether anything is otherwise than before.
+    /// Applies an update from this shard's log. Returns whether anything changed.
     pub fn apply(&mut self, shard: u32, update: Update) -> bool {
         let mut has_changed = update.is_closed && !self.kept.is_closed;
         self.kept.is_closed |= update.is_closed;
         self.kept.version = update.version;
         if update.is_last && self.kept.shard != shard {
-            // What came with the books of another shard was moved there.
+            // Amounts copied with another shard's ledger were moved on that shard.
             (self.kept.shard, self.kept.moved) = (shard, DaySums::default());
             self.kept.allowed = AllowedSums::default();
         }
@@ -167,70 +168,73 @@ impl ShardGrants {
         has_changed
     }
 
-    /// Whether nothing has come yet.
+    /// Returns whether no update has been applied yet.
     pub fn is_empty(&self) -> bool {
         self.kept == ShardGrantsState::default()
     }
 
-    /// Whether what is not granted is refused.
+    /// Returns whether anything not granted is denied.
     pub fn is_closed(&self) -> bool {
         self.kept.is_closed
     }
 
-    /// Whether this shard's own log has told all of it; not where the books were copied from another shard's lately.
+    /// Returns whether this shard's own log has supplied the complete grants. False shortly after the ledger
+    /// was copied from another shard.
     pub fn is_current_for(&self, shard: u32) -> bool {
         self.kept.shard == shard
     }
 
-    /// How many of the directory's changes are in it.
+    /// Returns the number of cluster directory changes applied.
     pub fn version(&self) -> u32 {
         self.kept.version
     }
 
-    /// The person who has this name, among others perhaps.
+    /// Returns the person behind a principal, who may also have other names.
     pub fn person_behind<'a>(&'a self, principal: &'a Principal) -> &'a Principal {
         self.kept.entitled.get(principal).and_then(|entitled| entitled.person.as_ref()).unwrap_or(principal)
     }
 
-    /// What everybody may do.
+    /// Returns the permissions of all principals.
     pub fn holders(&self) -> &PermissionTable {
         &self.holders
     }
 
-    /// On whose word something is done: the second person's, where there was one. `None` where nobody holds a day's sum against it.
+    /// Returns the person accountable for an operation: the approver if there was one, otherwise the
+    /// requester. Returns `None` if that person has no daily limit.
     pub fn accountable_person<'a>(&'a self, requesters: &'a Requesters) -> Option<&'a Principal> {
         let principal = requesters.released_by.as_ref().or(requesters.requester.as_ref())?;
         let has_daily_limit = self.holders.get(principal).is_some_and(EffectivePermissions::has_daily_limit);
         has_daily_limit.then(|| self.person_behind(principal))
     }
 
-    /// What people have moved alone.
+    /// Returns the amounts that people have moved without approval.
     pub fn moved(&self) -> &DaySums {
         &self.kept.moved
     }
 
-    /// The same, to count more.
+    /// Returns the moved amounts for updating.
     pub fn moved_mut(&mut self) -> &mut DaySums {
         &mut self.kept.moved
     }
 
-    /// What a person was allowed to move on all shards.
+    /// Returns the amounts that a person has been allowed to move across all shards.
     pub fn allowed(&self, person: &Principal, day: i32) -> &[DaySum] {
         self.kept.allowed.of(person, day).unwrap_or_else(|| self.kept.moved.totals_of(person, day))
     }
 
-    /// Carries out an order about that.
+    /// Applies a command that concerns those allowances.
     pub fn apply_sum_command(&mut self, day: i32, command: SumCommand) -> SumReply {
         let moved = &self.kept.moved;
         self.kept.allowed.apply(day, command, |person| moved.totals_of(person, day).to_vec())
     }
 
-    /// Whether a teller has set a customer's limits, who had none before, so that a teller may lift them.
+    /// Returns whether a teller set the limits of a customer who previously had none, in which case a teller
+    /// may lift them.
     pub fn is_limited_by_teller(&self, customer: u128) -> bool {
         self.kept.limited_by_tellers.contains(&customer)
     }
 
-    /// A customer's limits were set; whether they are a teller's own from now on.
+    /// Records that a customer's limits were set, and whether they now count as teller-set.
     pub fn record_limits(&mut self, customer: u128, by_teller: bool) {
         let customers = &mut self.kept.limited_by_tellers;
         customers.retain(|known| *known != customer);
@@ -242,10 +246,10 @@ impl ShardGrants {
         }
     }
 
-    /// Whether something may be done that somebody asked for, and another person released, perhaps; see [`admit`].
+    /// Authorises an operation for its requester and optional approver. See [`authorize`].
     ///
     /// # Errors
-    /// What is missing.
+    /// Returns the missing permission or approval.
     pub fn authorize(
         &self,
         requesters: &Requesters,
@@ -255,11 +259,11 @@ impl ShardGrants {
     }
 }
 
-/// Whether something may be done that somebody asked for, and another person released, perhaps. `judge` holds it against what one of
-/// them may do, `person` says who is behind a name.
+/// Authorises an operation for its requester and optional approver. `check` checks the operation against one
+/// principal's permissions, and `person` resolves a principal to the person behind it.
 ///
 /// # Errors
-/// What is missing.
+/// Returns the missing permission or approval.
 pub fn authorize<'a>(
     holders: &PermissionTable,
     person: impl Fn(&'a Principal) -> &'a Principal,

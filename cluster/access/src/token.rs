@@ -1,11 +1,12 @@
-//! Bearer tokens of the bank's own OpenID Connect issuer.
+//! Validates bearer tokens from the bank's own OpenID Connect issuer.
 //!
-//! A token is taken if one of the issuer's keys signed it, by that key's own algorithm, if it is meant for this cluster, and
-//! if it has begun and not ended, give or take the difference of clocks. Whom it names, a claim says that the bank chooses;
-//! it is a person, unless the configuration lists the name as a service's.
+//! A token is accepted if it is signed by one of the issuer's keys with that key's algorithm, its audience is
+//! this cluster, and it is within its validity period, allowing for clock skew. A claim chosen by the bank
+//! names the principal. The principal is a person unless the configuration lists the name as a service.
 //!
-//! **Invariant.** A token names no node. Limits: only keys with a public half; a shared secret signs nothing here. Checking a
-//! signature takes some ten microseconds, so what was found good is remembered, `REMEMBERED_MAX` at most, until it ends.
+//! **Invariant.** A token never identifies a node. Limits: only asymmetric keys are supported, not shared
+//! secrets. Verifying a signature takes a few tens of microseconds, so up to `CACHED_TOKENS_MAX` valid tokens
+//! are cached until they expire.
 
 use crate::Principal;
 use crate::principal::PrincipalKind;
@@ -17,28 +18,28 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::{Mutex, PoisonError, RwLock};
 use thiserror::Error;
 
-/// Tokens that are known to be good.
+/// Maximum number of cached valid tokens.
 const CACHED_TOKENS_MAX: usize = 4_096;
-/// The longest token.
+/// Maximum token length.
 const TOKEN_BYTES_MAX: usize = 16 << 10;
 
-/// What a cluster expects of tokens.
+/// A cluster's token validation settings.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TokenConfig {
-    /// The issuer, exactly as its tokens name it in `iss`.
+    /// The issuer, exactly as it appears in `iss`.
     pub issuer: String,
-    /// For whom tokens are issued, in `aud`: this cluster.
+    /// The audience in `aud` that identifies this cluster.
     pub audience: String,
-    /// Which claim names the principal.
+    /// The claim that names the principal.
     pub name_claim: String,
-    /// Names that are programs', not people's.
+    /// Names that identify services rather than people.
     pub services: BTreeSet<String>,
-    /// By how much clocks may differ.
+    /// The tolerated clock skew.
     pub clock_skew_seconds: u64,
 }
 
 impl TokenConfig {
-    /// Tokens that name people in `sub`, with clocks that differ by half a minute at most.
+    /// Creates settings that read the principal from `sub` and tolerate 30 seconds of clock skew.
     pub fn new(issuer: &str, audience: &str) -> Self {
         Self {
             issuer: issuer.to_owned(),
@@ -50,85 +51,85 @@ impl TokenConfig {
     }
 }
 
-/// Why a token is not taken.
+/// The reason why a token is rejected.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum TokenError {
-    /// It cannot be read at all.
+    /// The token is malformed.
     #[error("the token cannot be read")]
     Malformed,
-    /// It names a key that the issuer does not have, or did not have when its keys were read.
+    /// The token names a key that the issuer does not have, or did not have when its keys were loaded.
     #[error("the token is signed by a key that is not among the issuer's")]
     UnknownKey,
-    /// The algorithm is not its key's.
+    /// The algorithm does not match the key.
     #[error("the token's algorithm is not that of its key")]
     Algorithm,
-    /// The signature is not its key's.
+    /// The signature does not verify with the key.
     #[error("the token's signature is wrong")]
     Signature,
-    /// Its time is over.
+    /// The token has expired.
     #[error("the token has expired: log in again")]
     Expired,
-    /// Its time has not come.
+    /// The token is not valid yet.
     #[error("the token is not valid yet: compare the clocks")]
     NotYetValid,
-    /// Another issuer's.
+    /// The token is from a different issuer.
     #[error("the token is of another issuer")]
     Issuer,
-    /// For somebody else.
+    /// The token is for a different audience.
     #[error("the token is meant for another audience")]
     Audience,
-    /// A claim is missing, or does not name anybody.
+    /// A claim is missing or does not name a valid principal.
     #[error("the token's claim {claim}: {reason}")]
     Claim {
-        /// Which.
+        /// The claim's name.
         claim: String,
-        /// Why.
+        /// Description of the problem.
         reason: String,
     },
 }
 
-/// A key with its own algorithm.
+/// A verification key and its algorithm.
 struct VerificationKey {
     id: Option<String>,
     algorithm: Algorithm,
     decoding: DecodingKey,
 }
 
-/// See the module.
+/// A token validator for one issuer. See the module documentation.
 pub struct Issuer {
     config: TokenConfig,
     keys: RwLock<Vec<VerificationKey>>,
-    /// Good tokens, with whom they name and when they end.
+    /// The cache of valid tokens, each with its principal and expiry time.
     cache: Mutex<HashMap<String, (Principal, u64)>>,
 }
 
 impl Issuer {
-    /// Takes its tokens if these keys signed them: a JSON Web Key Set.
+    /// Creates a validator that accepts tokens signed by the keys in a JSON Web Key Set.
     ///
     /// # Errors
-    /// In words, where the text is none, or has no key that can be used.
+    /// Returns an error message if the text is not a key set or has no usable key.
     pub fn new(config: TokenConfig, keys: &str) -> Result<Self, String> {
         let issuer = Self::awaiting_keys(config);
         issuer.set_keys(keys)?;
         Ok(issuer)
     }
 
-    /// Takes no token before it has keys.
+    /// Creates a validator that rejects all tokens until it is given keys.
     pub fn awaiting_keys(config: TokenConfig) -> Self {
-        // Another issuer in this process has installed the same one.
+        // Fails only if another issuer in this process has already installed the same provider.
         let _installed = RING.install_default();
         Self { config, keys: RwLock::default(), cache: Mutex::default() }
     }
 
-    /// Whether it can take any token.
+    /// Returns whether any keys are loaded.
     pub fn has_keys(&self) -> bool {
         !self.keys.read().unwrap_or_else(PoisonError::into_inner).is_empty()
     }
 
-    /// These are its keys from now on; what older ones signed is forgotten.
+    /// Replaces the keys and clears the cache of tokens verified with the old ones.
     ///
     /// # Errors
-    /// As [`Issuer::new`]; the keys stay as they were.
+    /// Same as [`Issuer::new`]. The existing keys are kept on error.
     pub fn set_keys(&self, keys: &str) -> Result<(), String> {
         let set: JwkSet = serde_json::from_str(keys)
             .map_err(|error| format!("the issuer's keys are not a JSON Web Key Set: {error}"))?;
@@ -143,10 +144,10 @@ impl Issuer {
         Ok(())
     }
 
-    /// Whom a token names.
+    /// Validates a token and returns its principal.
     ///
     /// # Errors
-    /// Why it is not taken.
+    /// Returns the reason why the token is rejected.
     pub fn principal(&self, token: &str) -> Result<Principal, TokenError> {
         let now = get_current_timestamp();
         let cache = || self.cache.lock().unwrap_or_else(PoisonError::into_inner);
@@ -173,7 +174,7 @@ impl Issuer {
         }
         let header = decode_header(token).map_err(|_| TokenError::Malformed)?;
         let keys = self.keys.read().unwrap_or_else(PoisonError::into_inner);
-        // A token that names no key is tried with each.
+        // A token without a key id is tried against every key.
         let is_candidate = |key: &&VerificationKey| header.kid.is_none() || key.id == header.kid;
         let mut fault = TokenError::UnknownKey;
         for key in keys.iter().filter(is_candidate) {
@@ -209,7 +210,7 @@ impl Issuer {
             PrincipalKind::Person
         };
         let expires_at = claims.get("exp").and_then(serde_json::Value::as_f64).unwrap_or(0.0);
-        // The library has held it against the clock; a fraction of a second does not matter here.
+        // The library has already checked the expiry, so a fraction of a second does not matter here.
         #[allow(
             clippy::cast_possible_truncation,
             clippy::cast_sign_loss,
@@ -220,7 +221,7 @@ impl Issuer {
     }
 }
 
-/// A key that signs, with the only algorithm by which it does.
+/// Converts a JWK to a signature verification key with its single allowed algorithm.
 #[allow(
     clippy::wildcard_enum_match_arm,
     reason = "keys of other kinds, and what the library adds, sign nothing here"

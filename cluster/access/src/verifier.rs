@@ -1,4 +1,4 @@
-//! Signatures of tokens, checked by `ring`, which the cluster's TLS uses too. Nothing is signed here.
+//! Token signature verification with `ring`, which the cluster's TLS also uses. Signing is not supported.
 
 use jsonwebtoken::crypto::{CryptoProvider, JwtSigner, JwtVerifier, KeyUtils};
 use jsonwebtoken::errors::{ErrorKind, Result};
@@ -8,7 +8,7 @@ use ring::signature::{
     self, RsaParameters, RsaPublicKeyComponents, UnparsedPublicKey, VerificationAlgorithm,
 };
 
-/// For `jsonwebtoken`.
+/// The crypto provider for `jsonwebtoken`.
 pub(crate) static RING: CryptoProvider = CryptoProvider {
     signer_factory: no_signer,
     verifier_factory: verifier,
@@ -20,13 +20,14 @@ fn no_signer(_algorithm: &Algorithm, _key: &EncodingKey) -> Result<Box<dyn JwtSi
     Err(ErrorKind::UnsupportedAlgorithm.into())
 }
 
-/// How a signature is checked.
+/// The method for verifying a signature.
 enum SignatureCheck {
     PublicKey(&'static dyn VerificationAlgorithm),
     Rsa(&'static RsaParameters),
 }
 
-/// An algorithm's way; `None` where a shared secret would sign, which the one who checks could use too.
+/// Returns the verification method for an algorithm. Returns `None` for shared-secret algorithms, because the
+/// verifier could then also sign.
 #[allow(clippy::wildcard_enum_match_arm, reason = "the library may add algorithms, which are not taken")]
 fn verification_method(algorithm: Algorithm) -> Option<SignatureCheck> {
     Some(match algorithm {

@@ -1,4 +1,4 @@
-//! The audit stream as it lies on disk.
+//! Tests the on-disk audit log.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -70,7 +70,7 @@ fn a_customer_is_found_in_closed_files_and_the_open_one() {
         found.iter().map(|line| (0..200).find(|second| line.at == format_timestamp(at(*second))).unwrap()).collect()
     };
     let about = |text: &str| AuditQuery { about: text.into(), ..AuditQuery::default() };
-    // Of the customer by his number, and by his account's; an amount is no customer.
+    // A customer is found by their number and by their account's. An amount is not mistaken for a customer.
     let customer_seconds = [7, 9, 57, 59, 107, 109, 157, 159];
     assert_eq!(seconds(about("1003")), customer_seconds);
     assert_eq!(seconds(about(&account)), [7, 57, 107, 157]);
@@ -78,7 +78,7 @@ fn a_customer_is_found_in_closed_files_and_the_open_one() {
     assert_eq!(seconds(AuditQuery { from: format_timestamp(at(100)), ..about("1003") }), customer_seconds[4..]);
     assert_eq!(seconds(about("loan 17")), [8, 58, 108, 158]);
     assert!(seconds(about("account 17")).is_empty());
-    // Of who works here by the name, with its kind or without.
+    // Staff are found by name, with or without the kind prefix.
     for name in ["bo", "person/bo"] {
         assert_eq!(seconds(about(name)), [10, 60, 110, 160], "{name}");
     }
@@ -88,7 +88,7 @@ fn a_customer_is_found_in_closed_files_and_the_open_one() {
         seconds(AuditQuery { who: "person/li".into(), limit: 2, ..AuditQuery::default() }),
         [198, 199]
     );
-    // An index that is lost, as an earlier release writes none, changes nothing.
+    // A missing index, as with logs from an earlier release, does not change the results.
     let indexes = std::fs::read_dir(&dir).unwrap().map(|file| file.unwrap().path());
     let indexes: Vec<_> = indexes.filter(|path| path.extension().is_some_and(|kind| kind == "idx")).collect();
     assert!(indexes.len() > 5, "{indexes:?}");

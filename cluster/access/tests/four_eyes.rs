@@ -1,4 +1,4 @@
-//! Grants that change, proposals, and two people who must be two.
+//! Tests grant changes, proposals, and maker-checker approval by two distinct people.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -20,7 +20,7 @@ fn order(order: AccessCommand, by: &str, at: u64, proposal: Option<u64>) -> Acce
     AccessChange::Order { order, by: Some(principal(by)), at, proposal }
 }
 
-/// Changes a copy first, as the directory does: a refusal leaves all as it was.
+/// Applies a change to a copy first, as the cluster directory does, so that a rejection changes nothing.
 fn change(access: &mut Access, change: AccessChange) -> Result<(), String> {
     let mut changed = access.clone();
     changed.change(change)?;
@@ -28,7 +28,7 @@ fn change(access: &mut Access, change: AccessChange) -> Result<(), String> {
     Ok(())
 }
 
-/// A cluster with two security officers, a teller and two loan officers, whose grants are in force.
+/// Returns a cluster with enforced grants for two security officers, a teller and two loan officers.
 fn enforced() -> Access {
     let mut access = Access::default();
     assert_eq!(access.mode(), Mode::Open);
@@ -67,7 +67,7 @@ fn enforcement_requires_two_security_officers() {
     assert!(change(&mut access, close("sun")).unwrap_err().contains("not a security officer"));
     change(&mut access, order(officer("sun"), "sun", 1, None)).unwrap();
     assert!(change(&mut access, close("sun")).unwrap_err().contains("so far: 1"));
-    // The same person under another name is no second one.
+    // An alias of the same person does not count as a second officer.
     let alias = AccessCommand::Grant {
         principal: principal("sun-admin"),
         role: Role::SecurityOfficer,
@@ -104,7 +104,7 @@ fn enforced_grants_need_approval_and_keep_two_officers() {
     assert_eq!((&granted.granted_by, &granted.released_by), (&Some(principal("sun")), &Some(principal("wu"))));
     assert_eq!(access.grants().len(), 6, "asked for twice, it is done once");
 
-    // What was released once gives nothing back later.
+    // Replaying an approved grant does not restore a revoked role.
     let revoke = AccessCommand::Revoke { principal: principal("clerk-2"), role: None };
     let revocation = propose(&mut access, Operation::Grant, &serde_json::to_string(&revoke).unwrap(), "wu", 5);
     approve(&mut access, &revocation, "sun", 5).unwrap();
@@ -137,7 +137,7 @@ fn alias_cannot_approve_own_proposal() {
         assert!(approve(&mut access, &proposal, name, 3).unwrap_err().contains("another person"), "{name}");
     }
     approve(&mut access, &proposal, "he", 3).unwrap();
-    // A name that others stand for does not become another name itself, which would make rings.
+    // A principal that has aliases cannot become an alias itself, which would create cycles.
     let cycle = AccessCommand::Grant {
         principal: principal("li"),
         role: Role::Reader,
@@ -216,14 +216,14 @@ fn grant_is_limited_to_its_scope() {
         matches!(admit(&events), Rejection::OutOfScope { .. }),
         "nobody is asked to release what is not theirs"
     );
-    // A second role adds to the first one; the same role anew takes its place.
+    // A second role adds to the first. Granting the same role again replaces it.
     let dollars = Scope { ledgers: [840].into(), ..Scope::default() };
     change(&mut access, order(grant("clerk-1", Role::Releaser, dollars), "sun", 2, None)).unwrap();
     assert_eq!(covers(&access, 840, u128::MAX), Coverage::Covered);
     let more = Scope { up_to: Some(9_000_000), ..yuan };
     change(&mut access, order(grant("clerk-1", Role::Teller, more), "sun", 3, None)).unwrap();
     assert_eq!(covers(&access, 156, 9_000_000), Coverage::Covered);
-    // Each event of a batch is judged by itself, whatever came before it.
+    // Each event in a batch is authorised independently of earlier events.
     let batch = [(156, 9_000_000), (840, u128::MAX), (156, 1), (840, 1), (156, 9_000_001), (0, 1)];
     let batch = batch.map(|(ledger, amount)| EventAttributes { ledger, amount, ..EventAttributes::default() });
     let authorize = |events: &[EventAttributes]| {

@@ -1,4 +1,4 @@
-//! Every operation as every role, against a table that a security officer can read.
+//! Checks every operation under every role against a table that a security officer can read.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -6,7 +6,8 @@ use fen_access::access::AccessCommand;
 use fen_access::role::Permission;
 use fen_access::{Access, AccessChange, Operation, Principal, Rejection, Role, Scope, ApprovalPolicy};
 
-/// The table, which the walk over all ways into a cluster goes by, too (`ops/fen/tests/rights.rs`).
+/// The permission table. The test of all of a cluster's entry points also uses it
+/// (`ops/fen/tests/rights.rs`).
 const TABLE: &str = include_str!("rights.txt");
 
 fn granted(role: Role) -> (Access, Principal) {

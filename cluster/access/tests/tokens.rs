@@ -1,4 +1,4 @@
-//! Tokens of a stand-in issuer: taken as they are meant, and refused for each thing that can be wrong with one.
+//! Tests tokens from a mock issuer: valid ones are accepted, and each kind of invalid one is rejected.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -88,12 +88,12 @@ fn a_token_names_a_person_or_a_service() {
     assert_eq!(principal_of(&ed_dsa_token).unwrap(), "service/payroll");
     let unnamed_key = two.sign(&json!({"alg": "EdDSA"}), &claims_with("aud", json!(["other", "fen"])));
     assert_eq!(principal_of(&unnamed_key).unwrap(), "person/clerk-1");
-    // Within the difference of clocks.
+    // Within the tolerated clock skew.
     let now = get_current_timestamp();
     assert!(principal_of(&one.sign(&header(), &claims_with("exp", json!(now - 10)))).is_ok());
     assert!(principal_of(&one.sign(&header(), &claims_with("nbf", json!(now + 10)))).is_ok());
 
-    // Keys change: what the old ones signed is not taken any more, remembered or not.
+    // After key rotation, tokens signed by the old keys are rejected, even if they were cached.
     issuer.set_keys(&json!({"keys": [two.jwk("two")]}).to_string()).unwrap();
     assert_eq!(principal_of(&token), Err(TokenError::UnknownKey));
     assert!(principal_of(&ed_dsa_token).is_ok());
@@ -127,14 +127,14 @@ fn each_token_defect_gives_its_own_error() {
     for (token, error) in cases {
         assert_eq!(issuer.principal(&token), Err(error), "{token}");
     }
-    // No token makes its holder a node or a service.
+    // No token can make its holder a node or a service.
     for name in ["node/1", "service/payroll", "fen://person/x", ""] {
         let error = issuer.principal(&one.sign(&header(), &claims_with("sub", json!(name)))).unwrap_err();
         assert!(matches!(error, TokenError::Claim { .. }), "{name}: {error}");
     }
     let error = issuer.principal(&one.sign(&header(), &claims_with("sub", Value::Null))).unwrap_err();
     assert!(error.to_string().contains("sub: it is missing"), "{error}");
-    // Changed on the way.
+    // A token that was tampered with in transit.
     let token = one.sign(&header(), &claims());
     let (head, rest) = token.split_once('.').unwrap();
     let (_, signature) = rest.split_once('.').unwrap();

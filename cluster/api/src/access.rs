@@ -1,4 +1,4 @@
-//! What a client asks about access: who may do what, and who asked for what.
+//! Client calls for access control: permissions, and the principals behind past requests.
 
 use crate::client::{Client, ClientFuture};
 use crate::error::ClientError;
@@ -7,7 +7,7 @@ use crate::{MESSAGE_BYTES_MAX, wire};
 use fen_book::{AccountId, TransferId};
 
 impl Client {
-    /// A command about access, in the JSON of `fen_access::request`; answered in its JSON.
+    /// Sends an access command in the JSON format of `fen_access::request` and returns the JSON response.
     pub fn access<'a>(&'a self, command: &'a str) -> ClientFuture<'a, String> {
         let message = wire::AccessRequest { json: command.to_owned() };
         let call = move |channel| {
@@ -17,13 +17,13 @@ impl Client {
         Box::pin(async move { Ok(self.call(call).await?.json) })
     }
 
-    /// Who asked for transfers, and who let them, in history's words: empty where nobody was named; `None` where it was not
-    /// recorded.
+    /// Returns the requester and approver of each transfer, as recorded in history. An entry is empty if no
+    /// principal was named, and `None` if it was not recorded.
     pub async fn asked_by(&self, ids: &[TransferId]) -> Result<Vec<Option<String>>, ClientError> {
         self.requesters("asked_by", ids.iter().map(ToString::to_string).collect()).await
     }
 
-    /// Who opened accounts, in the same words.
+    /// Returns the principal that opened each account, in the same format.
     pub async fn opened_by(&self, ids: &[AccountId]) -> Result<Vec<Option<String>>, ClientError> {
         self.requesters("opened_by", ids.iter().map(ToString::to_string).collect()).await
     }

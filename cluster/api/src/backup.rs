@@ -1,15 +1,15 @@
-//! The client's calls for backups: see `ReadBackup` in the protocol.
+//! Client calls for backups. See `ReadBackup` in the protocol.
 
 use crate::client::Client;
 use crate::error::ClientError;
 use crate::services::cluster;
 use crate::{MESSAGE_BYTES_MAX, wire};
 
-/// The directory with the registry of payment files comes in one message.
+/// The cluster directory, including the payment file registry, is sent in a single message.
 const DIRECTORY_BYTES_MAX: usize = 1 << 30;
 
 impl Client {
-    /// Has a picture taken of all shards at one moment, which can be read for a while.
+    /// Takes a point-in-time snapshot of all shards, which stays readable for a limited time.
     pub async fn begin_backup(&self) -> Result<wire::BackupReply, ClientError> {
         let call = |channel| async move {
             let mut cluster = cluster(channel).max_decoding_message_size(DIRECTORY_BYTES_MAX);
@@ -18,7 +18,8 @@ impl Client {
         self.call_long(call).await
     }
 
-    /// A piece of a shard's picture. Refused where the picture is gone: begin again, what was read stays good.
+    /// Reads a chunk of a shard's snapshot. Rejected if the snapshot has expired; in that case start again,
+    /// and the chunks already read remain valid.
     pub async fn read_backup(
         &self,
         request: &wire::BackupPieceRequest,

@@ -1,4 +1,5 @@
-//! The registry of payment files over the wire: its messages as the book's own types and back, and the client's calls.
+//! Wire format of the payment file registry: conversions between its messages and the book's types, and the
+//! client calls.
 
 use crate::MESSAGE_BYTES_MAX;
 use crate::client::{Client, call, id_message};
@@ -17,7 +18,7 @@ use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Outcome, Timestamp};
 pub use fen_connection::LoanEventAmounts;
 use fen_terms::{Period, PeriodUnit};
 
-/// Entries in one answer, at most: at some hundred bytes each it fits a message.
+/// Maximum number of entries in one response. At a few hundred bytes each, they fit into one message.
 pub const ENTRIES_MAX: u32 = 1_000;
 
 const UNSUPPORTED_ENTRY: ClientError =
@@ -33,7 +34,7 @@ message_mappings! {
     }, ..wire::BatchEntry::default();
 }
 
-/// How a file is taken, by its number.
+/// The acceptance modes of a file, indexed by wire number.
 const ACCEPTANCES: [Acceptance; 3] = [Acceptance::Items, Acceptance::Whole, Acceptance::Held];
 
 impl MessageField<u32> for Acceptance {
@@ -58,21 +59,21 @@ impl MessageField<u32> for BatchState {
     }
 }
 
-/// An entry as it is sent.
+/// Encodes a registry entry.
 pub fn entry_message(entry: &BatchEntry) -> wire::BatchEntry {
     wire::BatchEntry { state_name: entry.state.name().to_owned(), ..entry.to_wire() }
 }
 
-/// An entry from its message; `None` where it is none that this release knows.
+/// Decodes a registry entry. Returns `None` if this release does not support it.
 #[allow(clippy::needless_pass_by_value, reason = "programs of released versions give it away")]
 pub fn entry(message: wire::BatchEntry) -> Option<BatchEntry> {
     BatchEntry::from_wire(&message).ok()
 }
 
-/// The units of a period, by their numbers.
+/// The period units, indexed by wire number.
 const UNITS: [PeriodUnit; 3] = [PeriodUnit::Day, PeriodUnit::Week, PeriodUnit::Month];
 
-/// A standing instruction as it is sent.
+/// Encodes a standing instruction.
 pub fn instruction_message(instruction: &Instruction) -> wire::StandingInstruction {
     let unit = UNITS.iter().position(|unit| *unit == instruction.every.unit);
     wire::StandingInstruction {
@@ -91,7 +92,7 @@ pub fn instruction_message(instruction: &Instruction) -> wire::StandingInstructi
     }
 }
 
-/// A standing instruction from its message; `None` where it is none that this release knows.
+/// Decodes a standing instruction. Returns `None` if this release does not support it.
 pub fn instruction(message: wire::StandingInstruction) -> Option<Instruction> {
     Some(Instruction {
         name: message.name,
@@ -111,7 +112,7 @@ pub fn instruction(message: wire::StandingInstruction) -> Option<Instruction> {
     })
 }
 
-/// An order as it is sent.
+/// Encodes a registry command.
 pub fn order_message(order: &BatchOrder) -> wire::BatchOrder {
     let action = |key: &u128, by: &String| wire::BatchWord { key: halves(*key), by: by.clone() };
     let order = match order {
@@ -139,7 +140,7 @@ pub fn order_message(order: &BatchOrder) -> wire::BatchOrder {
     wire::BatchOrder { order: Some(order) }
 }
 
-/// An order from its message; `None` where it is none.
+/// Decodes a registry command. Returns `None` if the message is invalid.
 pub fn order(message: wire::BatchOrder) -> Option<BatchOrder> {
     Some(match message.order? {
         Order::Enter(file) => BatchOrder::Enter(Box::new(BatchFile::from_wire(&file).ok()?)),
@@ -164,7 +165,7 @@ pub fn order(message: wire::BatchOrder) -> Option<BatchOrder> {
     })
 }
 
-/// A reply as it is sent.
+/// Encodes a registry reply.
 pub fn reply_message(reply: &BatchReply) -> wire::BatchReply {
     let status = reply.outcome.status;
     wire::BatchReply {
@@ -177,7 +178,7 @@ pub fn reply_message(reply: &BatchReply) -> wire::BatchReply {
     }
 }
 
-/// The registry's answer, read; `None` where it is none of this release.
+/// Decodes a registry reply. Returns `None` if this release does not support it.
 pub fn reply(message: wire::BatchReply) -> Option<BatchReply> {
     let result = message.result?;
     let status = BatchStatus::from_number(u16::try_from(result.status).ok()?)?;
@@ -195,14 +196,14 @@ pub(crate) fn batches(channel: AuthChannel) -> BatchesClient<AuthChannel> {
 }
 
 impl Client {
-    /// Asks the registry of payment files. Asked again after an answer that was lost, it says `exists`, or tells where
-    /// the file stands.
+    /// Sends a command to the payment file registry. A retry after a lost response returns `exists` or the
+    /// file's current state.
     pub async fn batch(&self, order: &BatchOrder) -> Result<BatchReply, ClientError> {
         let message = order_message(order);
         reply(call!(self.call, batches.order(message)).await?).ok_or(UNSUPPORTED_ENTRY)
     }
 
-    /// Files of the registry, at most [`ENTRIES_MAX`] behind a key, and the bank's day.
+    /// Returns at most [`ENTRIES_MAX`] registry entries after the given key, and the business date.
     pub async fn batches(
         &self,
         after: u128,
@@ -215,7 +216,7 @@ impl Client {
         Ok((entries.ok_or(UNSUPPORTED_ENTRY)?, list.business_date.map(BusinessDate::new)))
     }
 
-    /// Standing instructions.
+    /// Lists standing instructions.
     pub async fn standing(&self, which: Which) -> Result<Instructions, ClientError> {
         let mut all = Instructions::default();
         loop {
@@ -235,7 +236,7 @@ impl Client {
         }
     }
 
-    /// What some of a loan's events moved.
+    /// Returns the amounts moved by the given events of a loan.
     pub async fn moved(&self, loan: LoanId, events: &[u128]) -> Result<LoanEventAmounts, ClientError> {
         let message = wire::MovedQuery {
             loan: halves(loan),

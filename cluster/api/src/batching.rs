@@ -1,14 +1,15 @@
-//! Small requests of one program travel together.
+//! Client-side batching of small requests from one program.
 //!
-//! A call costs some tens of microseconds on either side, whatever it carries. A request that comes while none is under way
-//! goes at once; else it waits for that one's answer, and the next call takes all that have come by then, and those who
-//! come [back at once](crate::batching_delay).
+//! A call costs tens of microseconds on each side, regardless of its size. A request is sent immediately if
+//! no call is in flight. Otherwise it waits for that call's response, and the next call carries all requests
+//! queued by then, plus those of callers that [resubmit immediately](crate::batching_delay).
 //!
-//! **Invariants.** The events of a request stay together and in their order, and each request has its own results. What
-//! the cluster refuses as a whole is asked again one by one, so that nobody hears of another's mistake. A request on
-//! which its neighbours could bear (a chain that it leaves open, imported events) goes alone.
+//! **Invariants.** A request's events stay contiguous and in order, and each request gets its own results. If
+//! the cluster rejects a whole batch, its requests are retried individually, so that no caller receives
+//! another's error. A request that its neighbours could affect (an open chain, imported events) is sent
+//! alone.
 //!
-//! Tested below and, with nodes, by `cluster/tests/cluster.rs`.
+//! Tested below, and against real nodes in `cluster/tests/cluster.rs`.
 
 use crate::batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
 use crate::error::ClientError;
@@ -19,32 +20,32 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
-/// Events in a request that waits; longer ones are calls of their own.
+/// Maximum number of events in a batched request. Larger requests get their own call.
 const BATCHED_EVENTS_MAX: usize = 256;
 
 type Results = Result<Vec<PackedResult>, ClientError>;
 
-/// A client, as far as requests travel by it.
+/// The part of a client that sends batched requests.
 pub(crate) trait BatchSender: Clone + Send + Sync + 'static {
-    /// What waits to travel together.
+    /// Returns the queue of requests waiting to be batched.
     fn batcher(&self) -> &Batcher;
 
-    /// One call.
+    /// Makes one call.
     fn send_batch(&self, transfers: &[Transfer]) -> impl Future<Output = Results> + Send;
 }
 
-/// The requests of a client that have not set out.
+/// A client's requests that have not been sent yet.
 #[derive(Default)]
 pub(crate) struct Batcher {
     queue: Mutex<Queue>,
-    /// Rung when as many wait as the next call expects.
+    /// Notified when the queue holds as many requests as the next call expects.
     complete: Notify,
 }
 
 #[derive(Default)]
 struct Queue {
     waiting: VecDeque<QueuedRequest>,
-    /// Whether a call is under way, or about to be.
+    /// Whether a call is in flight or about to be sent.
     is_sending: bool,
     expected: usize,
     batching_delay: BatchingDelay,
@@ -57,13 +58,13 @@ struct QueuedRequest {
 
 impl QueuedRequest {
     fn complete(self, results: Results) {
-        // A caller that does not wait any more does not want it.
+        // The caller may have stopped waiting.
         let _ignored = self.reply_tx.send(results);
     }
 }
 
 impl Queue {
-    /// The requests of the next call: as many as one may carry.
+    /// Removes as many requests as fit in one call.
     fn take_batch(&mut self) -> Vec<QueuedRequest> {
         let mut events = 0;
         let fits = |waiting: &&QueuedRequest| {
@@ -74,7 +75,7 @@ impl Queue {
         self.waiting.drain(..count).collect()
     }
 
-    /// Reckons who will go with the next call, when the last one's answers have come.
+    /// Estimates the number of requests in the next call, after the previous call's response has arrived.
     fn update_expected(&mut self) {
         self.expected = self.batching_delay.expected(self.waiting.len());
     }
@@ -90,14 +91,14 @@ impl Batcher {
     }
 }
 
-/// Whether a request may share a call with others.
+/// Returns whether a request may share a call with others.
 pub(crate) fn can_batch(transfers: &[Transfer]) -> bool {
     let leaves_open = transfers.last().is_none_or(|last| last.flags.contains(TransferFlags::LINKED));
     let is_imported = |transfer: &Transfer| transfer.flags.contains(TransferFlags::IMPORTED);
     transfers.len() <= BATCHED_EVENTS_MAX && !leaves_open && !transfers.iter().any(is_imported)
 }
 
-/// Sends a request in a call with others, and waits for its results.
+/// Sends a request as part of a batch and waits for its results.
 pub(crate) async fn submit(client: &impl BatchSender, transfers: &[Transfer]) -> Results {
     let (reply_tx, reply_rx) = oneshot::channel();
     let starts_sender = {
@@ -109,13 +110,14 @@ pub(crate) async fn submit(client: &impl BatchSender, transfers: &[Transfer]) ->
         !std::mem::replace(&mut queue.is_sending, true)
     };
     if starts_sender {
-        // Not in the caller's own time: it may stop waiting, and the others' answers must come.
+        // Runs in its own task: the caller may be cancelled, and the other requests still need their
+        // responses.
         tokio::spawn(run_batcher(client.clone()));
     }
     reply_rx.await.unwrap_or(Err(ClientError::Garbled("the client was stopped before there was one")))
 }
 
-/// One call after the other until nobody waits.
+/// Makes one call after another until the queue is empty.
 async fn run_batcher(client: impl BatchSender) {
     let batcher = client.batcher();
     loop {
@@ -142,7 +144,7 @@ async fn run_batcher(client: impl BatchSender) {
 async fn send(client: &impl BatchSender, batch: Vec<QueuedRequest>) {
     let events: Vec<Transfer> = batch.iter().flat_map(|waiting| &waiting.events).copied().collect();
     let results = client.send_batch(&events).await;
-    // Before they are told: from then on they may come back.
+    // Must run before the callers are notified, because they may then resubmit.
     client.batcher().queue().update_expected();
     match results {
         Ok(results) => distribute(batch, &results),
@@ -156,12 +158,12 @@ async fn send(client: &impl BatchSender, batch: Vec<QueuedRequest>) {
     }
 }
 
-/// Each request's own part of a call's results.
+/// Distributes a call's results to its requests.
 fn distribute(batch: Vec<QueuedRequest>, mut results: &[PackedResult]) {
     for waiting in batch {
         let own = results.split_at_checked(waiting.events.len());
         let (own, rest) = own.unwrap_or((results, &[]));
-        // Fewer than there are events are found wrong by the caller.
+        // The caller detects a result count that is too short.
         waiting.complete(Ok(own.to_vec()));
         results = rest;
     }

@@ -1,28 +1,30 @@
-//! Whether it pays to wait for more commands.
+//! Adaptive batching: decides whether it is worth waiting for more commands.
 //!
-//! A client that was just answered often sends again at once: the threads of a busy program do, and the programs of a busy bank.
-//! A call, or an entry of the log, costs the same whatever it carries. So the next one waits a moment for as many as were
-//! answered, and those who have come meanwhile; and where they do not come, less and less often.
+//! A client that has just received a response often sends again immediately, as do the threads of a busy
+//! program and the programs of a busy bank. A call or a log entry costs the same regardless of its contents.
+//! The next batch therefore waits briefly for as many commands as were just completed, plus those that have
+//! arrived since. If they do not arrive, it waits less and less often.
 
 use std::time::Duration;
 
-/// How long more commands is waited for, at most.
+/// Maximum time to wait for more commands.
 pub const BATCHING_DELAY_TIMEOUT: Duration = Duration::from_millis(1);
 
-/// After so many disappointments in a row, one in 2 to this power is waited for.
+/// Maximum back-off exponent: after this many consecutive misses, only one batch in 2 to this power waits.
 const MISSES_MAX: u32 = 10;
 
-/// Tells whether it pays to wait a moment for more commands that can travel together.
+/// Decides whether to wait briefly for more commands to send in the same batch.
 #[derive(Default, Debug)]
 pub struct BatchingDelay {
     last_batch_size: usize,
     misses: u32,
-    /// So many set out without waiting.
+    /// The number of upcoming batches to send without waiting.
     waits_to_skip: u32,
 }
 
 impl BatchingDelay {
-    /// How many the next one waits for, when `waiting` had come before the last one was answered.
+    /// Returns how many commands the next batch waits for, given that `waiting` arrived before the previous
+    /// batch completed.
     pub fn expected(&mut self, waiting: usize) -> usize {
         if self.waits_to_skip > 0 {
             self.waits_to_skip -= 1;
@@ -31,7 +33,7 @@ impl BatchingDelay {
         self.last_batch_size + waiting
     }
 
-    /// So many set out, of so many expected.
+    /// Records that a batch of `count` commands was sent when `expected` were anticipated.
     pub fn sets_out(&mut self, count: usize, expected: usize) {
         self.last_batch_size = count;
         if count < expected {
@@ -57,7 +59,7 @@ mod tests {
         assert_eq!(batching_delay.expected(0), 32);
         let mut waits = 0;
         for _round in 0..2_000 {
-            // Two ask now and then, and never the same ones.
+            // Two clients send occasionally, and never the same two.
             batching_delay.sets_out(2, 0);
             let expected = batching_delay.expected(1);
             waits += u32::from(expected > 0);

@@ -1,5 +1,5 @@
-//! The rest of the client's calls: limits, openings, receipts, chains, positions, queries, loans, and any command in
-//! its JSON.
+//! The remaining client calls: limits, account openings, receipts, chains, positions, queries, loans, and
+//! arbitrary JSON commands.
 
 use crate::client::{Client, call, id_message, transfers};
 use crate::error::ClientError;
@@ -22,7 +22,7 @@ fn validate_results<T>(decoded: Option<Vec<T>>, count: usize) -> Result<Vec<T>, 
 }
 
 impl Client {
-    /// As [`Client::archive`], with the archives below a folder that is there on every node.
+    /// Like [`Client::archive`], but stores the archives under a directory that exists on every node.
     pub async fn archive_to(
         &self,
         before: BusinessDate,
@@ -32,7 +32,7 @@ impl Client {
         Ok(call!(self.call_long, cluster.archive_to(message)).await?.members)
     }
 
-    /// Posts transfers; each outcome with the balances of both accounts right after it.
+    /// Posts transfers and returns each outcome with the balances of both accounts immediately after it.
     pub async fn create_transfers_with_balances(
         &self,
         transfers: &[Transfer],
@@ -69,7 +69,7 @@ impl Client {
         )
     }
 
-    /// Changes accounts' limits.
+    /// Changes account limits.
     pub async fn set_limits(
         &self,
         changes: &[LimitChange],
@@ -81,7 +81,7 @@ impl Client {
         )
     }
 
-    /// Posts or voids whole chains of pending transfers.
+    /// Posts or voids entire chains of pending transfers.
     pub async fn end_chains(&self, ends: &[ChainEnd]) -> Result<Vec<ChainOutcome>, ClientError> {
         let message = wire::EndChainsRequest { ends: ends.iter().map(records::chain_end_message).collect() };
         validate_results(
@@ -90,7 +90,7 @@ impl Client {
         )
     }
 
-    /// Accounts with all that is reserved on them, each read at one moment.
+    /// Returns accounts with all their pending transfers. Each account is read atomically.
     pub async fn lookup_positions(&self, ids: &[AccountId]) -> Result<Vec<Option<Position>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
         let found: Result<_, String> = call!(self.call, ledger.lookup_positions(message))
@@ -102,7 +102,7 @@ impl Client {
         found.map_err(|_| ClientError::Garbled("an account that no book could hold"))
     }
 
-    /// Accounts that pass a filter, of all shards.
+    /// Returns the accounts that match a filter, across all shards.
     pub async fn query_accounts(&self, filter: &QueryFilter) -> Result<Vec<Account>, ClientError> {
         let message = records::query_filter_message(filter);
         let accounts: Result<_, String> = call!(self.call, ledger.query_accounts(message))
@@ -115,7 +115,7 @@ impl Client {
         accounts.map_err(|_| ClientError::Garbled("an account that no book could hold"))
     }
 
-    /// Transfers that pass a filter, of all shards.
+    /// Returns the transfers that match a filter, across all shards.
     pub async fn query_transfers(&self, filter: &QueryFilter) -> Result<Vec<Transfer>, ClientError> {
         let message = records::query_filter_message(filter);
         Ok(transfers(&call!(self.call, ledger.query_transfers(message)).await?)?
@@ -124,13 +124,14 @@ impl Client {
             .collect())
     }
 
-    /// A product, loan events, or a step of day-end. An event that was taken before answers `exists`.
+    /// Submits a loan product, loan events or an end-of-day step. An event that was already accepted returns
+    /// `exists`.
     pub async fn loans(&self, command: &LoanCommand) -> Result<wire::LoanReply, ClientError> {
         let message = wire::LoanBatch { command: command.encode() };
         call!(self.call, ledger.loans(message)).await
     }
 
-    /// A deposit product, or accounts that are opened or closed as deposits; one outcome for each.
+    /// Submits a deposit product, or opens or closes deposits on accounts. Returns one outcome for each.
     pub async fn deposits(
         &self,
         command: &AgreementCommand,
@@ -145,14 +146,15 @@ impl Client {
         outcomes.ok_or(ClientError::Garbled("a status of another release"))
     }
 
-    /// What a report finds, each in the JSON of `fen exec`; `None` for an id that is not there.
+    /// Runs a report and returns each result in the JSON format of `fen exec`, or `None` for an id that does
+    /// not exist.
     pub async fn report(&self, report: &Report) -> Result<Vec<Option<String>>, ClientError> {
         let found = report.answers(&[self.execute(&report.line()).await?]);
         let found = found.map_err(|_| ClientError::Garbled("a report that cannot be read"))?;
         Ok(found.documents().into_iter().map(|found| found.map(|document| document.0)).collect())
     }
 
-    /// Loans as of the business date, in the JSON of `fen exec`.
+    /// Returns loans as of the business date, in the JSON format of `fen exec`.
     pub async fn lookup_loans(&self, ids: &[LoanId]) -> Result<Vec<Option<String>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(*id)).collect() };
         Ok(call!(self.call, ledger.lookup_loans(message))
@@ -163,7 +165,7 @@ impl Client {
             .collect())
     }
 
-    /// The loans and lines of credit of an account, those of which nothing was drawn yet among them.
+    /// Returns the loans and credit lines of an account, including those not yet drawn.
     pub async fn loans_of(&self, account: AccountId) -> Result<Vec<LoanId>, ClientError> {
         let message = wire::Ids { ids: vec![id_message(account.get())] };
         Ok(call!(self.call, ledger.loans_of(message))
@@ -174,13 +176,13 @@ impl Client {
             .collect())
     }
 
-    /// Any command of `fen exec` in its JSON; the reply is the line that `fen exec` prints.
+    /// Executes any `fen exec` command given as JSON, and returns the line that `fen exec` would print.
     pub async fn execute(&self, command: &str) -> Result<String, ClientError> {
         let message = wire::Command { json: command.to_owned() };
         Ok(call!(self.call, ledger.execute(message)).await?.json)
     }
 
-    /// What each ledger adds up to.
+    /// Returns the totals of each ledger.
     pub async fn trial_balance(&self) -> Result<wire::TrialBalance, ClientError> {
         let request =
             |channel| async move { ledger(channel).get_trial_balance(wire::TrialBalanceRequest {}).await };

@@ -1,7 +1,8 @@
-//! A client: knows a few nodes, finds the leader among them, and asks again until it has an answer.
+//! The cluster client: starts from a few known nodes, finds the leader, and retries until it gets a response.
 //!
-//! Asking again is safe, for every command bears ids: what was posted the first time answers `exists` the second
-//! time, with the first one's stamp. So a caller of [`Client::create_transfers`] treats `exists` as done.
+//! Retries are safe because ids make every command idempotent: an event that was posted by the first attempt
+//! returns `exists` on the second, with the original timestamp. A caller of [`Client::create_transfers`]
+//! should therefore treat `exists` as success.
 
 use crate::error::ClientError;
 use crate::nodes::Nodes;
@@ -27,15 +28,16 @@ use tonic::codegen::http::HeaderValue;
 use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
-/// How long a call may take that adds up or copies whole books: a node gives up after a minute.
+/// Attempt timeout for calls that total or copy an entire ledger. A node itself times out after one minute.
 const LONG_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(65);
 const LONG_TIMEOUT: Duration = Duration::from_mins(3);
-/// Members read all of their history, some hundred million transfers in some minutes, however often they are asked meanwhile.
+/// Timeout for verification. Replicas read their entire history, which takes a few minutes for a few hundred
+/// million transfers, regardless of retries.
 const VERIFY_TIMEOUT: Duration = Duration::from_hours(2);
 const BACKOFF_INITIAL: Duration = Duration::from_millis(5);
 const BACKOFF_MAX: Duration = Duration::from_millis(200);
 
-/// A call of a service, which is made again until somebody answers.
+/// Calls a service method, retrying until a node responds.
 macro_rules! call {
     (move $client:ident.$ask:ident, $service:ident.$method:ident($message:expr)) => {
         $client.$ask(move |channel| {
@@ -52,18 +54,20 @@ macro_rules! call {
 }
 pub(crate) use call;
 
-/// An answer to come. Boxed where a call is rare: a crate that awaits a plain future compiles all that it does once more.
+/// A boxed response future, used for infrequent calls. A crate that awaits an unboxed future compiles all of
+/// its code again.
 pub type ClientFuture<'a, T> = BoxFuture<'a, Result<T, ClientError>>;
 
-/// How patient a client is, and how it proves who it is.
+/// The client's timeouts and credentials.
 #[derive(Clone, Debug)]
 pub struct ClientOptions {
-    /// After so long without any answer a call fails.
+    /// Overall timeout: a call fails after this long without a response.
     pub patience: Duration,
-    /// After so long without an answer a node is given up and another one asked, though it still answers pings: longer
-    /// than a node takes to give up by itself, since what is asked twice is work twice. Doubled with each round.
+    /// Timeout per attempt, after which the client tries another node even if this one still responds to
+    /// pings. It exceeds the node's own timeout, because a duplicate request duplicates the work. Doubled on
+    /// each retry.
     pub attempt: Duration,
-    /// TLS; without it the connection is plaintext, which nodes take on loopback only.
+    /// TLS settings. Without them the connection is plaintext, which nodes accept on loopback only.
     pub security: Option<ClientSecurity>,
 }
 
@@ -73,8 +77,9 @@ impl Default for ClientOptions {
     }
 }
 
-/// A cluster's client: knows a few nodes, finds the leader among them, and asks again until it has an answer. That is safe, for what was
-/// done the first time answers `exists`. Cheap to clone; all clones share the connections.
+/// A cluster client. It starts from a few known nodes, finds the leader, and retries until it gets a
+/// response. Retries are safe, because an operation that already succeeded returns `exists`. Cheap to clone;
+/// all clones share the connections.
 #[derive(Clone)]
 pub struct Client {
     shared: Arc<Shared>,
@@ -84,7 +89,7 @@ struct Shared {
     options: ClientOptions,
     token: Option<Token>,
     reason: Option<HeaderValue>,
-    /// Whether it goes to the leader that a node names, or stays with the one connection that it was given.
+    /// Whether the client follows a node's leader hint, or stays on the single connection that it was given.
     follows_leader: bool,
     nodes: Mutex<Nodes>,
     batcher: Batcher,
@@ -93,12 +98,12 @@ struct Shared {
 }
 
 impl Client {
-    /// Knows these nodes (host and port each); connects when first asked.
+    /// Creates a client for these nodes (each as host and port). Connects on first use.
     pub fn new(addresses: &[String], options: ClientOptions) -> Result<Self, ClientError> {
         Self::bearing(None, addresses, options)
     }
 
-    /// The same, who shows a token with each call. Certificates may lack the client's own then.
+    /// Creates a client that sends a bearer token with each call. A client certificate is then optional.
     pub fn bearing(
         token: Option<Token>,
         addresses: &[String],
@@ -111,7 +116,7 @@ impl Client {
         Ok(Self::from_parts(nodes, options, token, true))
     }
 
-    /// Over one connection that is there already, to a node that passes on what another one leads.
+    /// Creates a client over an existing connection to a node that forwards requests to their leaders.
     pub fn over(channel: Channel, options: ClientOptions) -> Self {
         Self::from_parts(Nodes::from_channel(channel), options, None, false)
     }
@@ -125,11 +130,11 @@ impl Client {
         Self { shared: Arc::new(shared) }
     }
 
-    /// The same, which says with each call why it is to be done, for a second person who may have to approve it. For a client that has not
-    /// been cloned yet.
+    /// Attaches a reason to every call, for the approver if maker-checker approval is required. Must be
+    /// called before the client is cloned.
     ///
     /// # Errors
-    /// The text has a line break or another control character.
+    /// Returns an error if the text contains a line break or another control character.
     pub fn giving_reason(mut self, reason: &str) -> Result<Self, ClientError> {
         let reason = HeaderValue::from_bytes(reason.as_bytes())
             .map_err(|_| ClientError::Setup("a reason is one line of text".to_owned()))?;
@@ -139,8 +144,8 @@ impl Client {
         Ok(self)
     }
 
-    /// The same, which gives up so soon where no node can be reached at all. Once one has answered, it has its whole patience.
-    /// For a client that has not been cloned yet.
+    /// Sets a shorter timeout for the case that no node is reachable at all. Once a node has responded, the
+    /// full timeout applies. Must be called before the client is cloned.
     #[must_use]
     pub fn reaching_somebody_within(mut self, timeout: Duration) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
@@ -149,8 +154,8 @@ impl Client {
         self
     }
 
-    /// The same, which tells how old an answer is at most where it is not of the present: one of a standby site. For a client that has
-    /// not been cloned yet.
+    /// Sets a callback that receives the maximum age of a stale response, such as one from a standby site.
+    /// Must be called before the client is cloned.
     #[must_use]
     pub fn telling_age(mut self, on_stale_response: fn(Duration)) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
@@ -159,7 +164,7 @@ impl Client {
         self
     }
 
-    /// Opens accounts; one outcome for each.
+    /// Opens accounts and returns one outcome for each.
     pub async fn create_accounts(
         &self,
         accounts: &[Account],
@@ -169,7 +174,8 @@ impl Client {
         outcomes(results, accounts.len(), CreateAccountStatus::from_number)
     }
 
-    /// Posts transfers; one outcome for each. Few of them travel with what others ask of this client meanwhile.
+    /// Posts transfers and returns one outcome for each. Small requests are batched with concurrent requests
+    /// on this client.
     pub async fn create_transfers(
         &self,
         transfers: &[Transfer],
@@ -193,7 +199,7 @@ impl Client {
         records::unpack_results(&reply.results).ok_or(ClientError::Garbled("results of the wrong size"))
     }
 
-    /// The accounts as they are now.
+    /// Returns the current state of the accounts.
     pub async fn lookup_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
         let found = call!(self.call, ledger.lookup_accounts(message)).await?.found;
@@ -204,13 +210,13 @@ impl Client {
             .map_err(|_| ClientError::Garbled("an account that no book could hold"))
     }
 
-    /// The transfers with these ids.
+    /// Returns the transfers with these ids.
     pub async fn lookup_transfers(&self, ids: &[TransferId]) -> Result<Vec<Option<Transfer>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_message(id.get())).collect() };
         transfers(&call!(self.call, ledger.lookup_transfers(message)).await?)
     }
 
-    /// An account's transfers.
+    /// Returns an account's transfers.
     pub async fn account_transfers(&self, filter: &AccountFilter) -> Result<Vec<Transfer>, ClientError> {
         let message = records::account_filter_message(filter);
         Ok(transfers(&call!(self.call, ledger.get_account_transfers(message)).await?)?
@@ -219,7 +225,7 @@ impl Client {
             .collect())
     }
 
-    /// An account's balances after each of its transfers.
+    /// Returns an account's balances after each of its transfers.
     pub async fn account_balances(&self, filter: &AccountFilter) -> Result<Vec<BalanceLine>, ClientError> {
         let message = records::account_filter_message(filter);
         Ok(call!(self.call, ledger.get_account_balances(message))
@@ -230,7 +236,7 @@ impl Client {
             .collect())
     }
 
-    /// An account and its open pending transfers, at one moment.
+    /// Returns an account and its open pending transfers, read atomically.
     pub async fn position(&self, id: AccountId) -> Result<Option<(Account, Vec<OpenPending>)>, ClientError> {
         let message = wire::PositionRequest { account_id: records::halves(id.get()) };
         let position = call!(self.call, ledger.get_position(message)).await?;
@@ -240,28 +246,29 @@ impl Client {
         Ok(account.map(|account| (account, pendings)))
     }
 
-    /// How one node, the first that answers, sees the cluster.
+    /// Returns the cluster status as seen by the first node that responds.
     pub async fn status(&self) -> Result<wire::StatusReply, ClientError> {
         call!(self.call, cluster.status(wire::StatusRequest {})).await
     }
 
-    /// Whether each group can commit now, as the first node that answers finds it.
+    /// Returns whether each group can currently commit, as seen by the first node that responds.
     pub async fn health(&self) -> Result<wire::HealthReply, ClientError> {
         call!(self.call, cluster.health(wire::HealthRequest {})).await
     }
 
-    /// Tells the first node that answers of a backup, for its figures.
+    /// Reports a backup to the first node that responds, for its metrics.
     pub fn note_backup(&self, at_ms: u64, is_checked: bool) -> ClientFuture<'_, ()> {
         let message = wire::BackupTakenRequest { at_ms, is_checked };
         call!(move self.admin_call, cluster.note_backup(message))
     }
 
-    /// Founds the cluster.
+    /// Initialises the cluster.
     pub fn init(&self, nodes: Vec<wire::Node>, shards: u32) -> ClientFuture<'_, ()> {
         self.init_with_replicas(nodes, shards, 0)
     }
 
-    /// The same with 3 or 5 nodes for each shard; 0 is 3. Five outlive the loss of two.
+    /// Initialises the cluster with 3 or 5 replicas per shard; 0 means 3. Five replicas tolerate the loss of
+    /// two.
     pub fn init_with_replicas(
         &self,
         nodes: Vec<wire::Node>,
@@ -272,65 +279,65 @@ impl Client {
         call!(move self.admin_call, cluster.init(message))
     }
 
-    /// Hands a group's leadership over.
+    /// Transfers the leadership of a group.
     pub fn transfer_leader(&self, group: u32, to: u64) -> ClientFuture<'_, ()> {
         let message = wire::TransferLeaderRequest { group, to };
         call!(move self.admin_call, cluster.transfer_leader(message))
     }
 
-    /// A node joins.
+    /// Adds a node to the cluster.
     pub fn add_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
         call!(move self.admin_call, cluster.add_node(node))
     }
 
-    /// A new node takes the place of a lost one.
+    /// Replaces a lost node with a new one.
     pub fn replace_node(&self, lost: u64, node: wire::Node) -> ClientFuture<'_, ()> {
         let message = wire::ReplaceNodeRequest { lost, node: Some(node) };
         call!(move self.admin_call, cluster.replace_node(message))
     }
 
-    /// A node that runs hands over what it holds, and leaves for good.
+    /// Moves a running node's replicas to other nodes and removes it permanently.
     pub fn remove_node(&self, node: u64) -> ClientFuture<'_, ()> {
         let message = wire::RemoveNodeRequest { node };
         call!(move self.admin_call, cluster.remove_node(message))
     }
 
-    /// A node is reached at other addresses from now on.
+    /// Changes a node's addresses.
     pub fn move_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
         call!(move self.admin_call, cluster.move_node(node))
     }
 
-    /// A member of a group moves to another node.
+    /// Moves a group's replica to another node.
     pub fn move_replica(&self, group: u32, from: u64, to: u64) -> ClientFuture<'_, ()> {
         let message = wire::MoveReplicaRequest { group, from, to };
         call!(move self.admin_call, cluster.move_replica(message))
     }
 
-    /// A further shard, under the next number, on these nodes. It takes over half of the customers of `from`, or where that
-    /// is 0 of the shard with the most.
+    /// Adds a shard with the next number on these nodes. It takes over half of the customers of `from` or, if
+    /// `from` is 0, of the shard with the most customers.
     pub fn add_shard(&self, group: u32, nodes: Vec<u64>, from: u32) -> ClientFuture<'_, ()> {
         let message = wire::AddShardRequest { group, nodes, from };
         call!(move self.admin_call, cluster.add_shard(message))
     }
 
-    /// What is still to be done until the cluster is as wanted; nothing once it is.
+    /// Returns the steps that remain until the cluster reaches its desired state. Empty once it has.
     pub async fn plan(&self) -> Result<Vec<String>, ClientError> {
         Ok(call!(self.call, cluster.get_plan(wire::PlanRequest {})).await?.steps)
     }
 
-    /// Which versions each node knows.
+    /// Returns the versions that each node supports.
     pub async fn releases(&self) -> Result<Vec<wire::NodeRelease>, ClientError> {
         Ok(call!(self.call, cluster.releases(wire::ReleasesRequest {})).await?.nodes)
     }
 
-    /// Has the cluster behave as this version, or as the newest that its nodes know.
+    /// Raises the cluster's behaviour version to the given one, or to the newest that its nodes support.
     pub fn upgrade(&self, behaviour: Option<u16>) -> ClientFuture<'_, ()> {
         let message = wire::UpgradeRequest { behaviour: behaviour.map_or(0, u32::from) };
         call!(move self.admin_call, cluster.upgrade(message))
     }
 
-    /// Every member of every shard adds its books up again, and looks at every loan, some in a call: `looked_at` hears
-    /// how many.
+    /// Has every replica of every shard recalculate its totals and check every loan. Loans are checked in
+    /// chunks, and `on_progress` receives the size of each.
     pub async fn verify(&self, on_progress: &(dyn Fn(u64) + Sync)) -> Result<wire::VerifyReply, ClientError> {
         let call = |channel| async move {
             cluster(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).verify(wire::VerifyRequest {}).await
@@ -347,7 +354,7 @@ impl Client {
         Ok(reply)
     }
 
-    /// All loans of a member, some in a call.
+    /// Checks all loans of a replica, one chunk per call.
     async fn verify_loans(
         &self,
         replica: &wire::MemberAudit,
@@ -367,13 +374,13 @@ impl Client {
         Ok(errors)
     }
 
-    /// Every member of every shard moves old segments of its journal to its archive; give the client patience.
+    /// Has every replica of every shard move old journal segments to its archive. Use a long timeout.
     pub async fn archive(&self, before: BusinessDate) -> Result<Vec<wire::MemberArchived>, ClientError> {
         let message = wire::ArchiveRequest { before: before.get() };
         Ok(call!(self.call_long, cluster.archive(message)).await?.members)
     }
 
-    /// What operators order.
+    /// Sends an administrative command.
     fn admin_call<'a, T, F, A>(&'a self, call: F) -> ClientFuture<'a, ()>
     where
         T: Send + 'a,
@@ -383,7 +390,8 @@ impl Client {
         Box::pin(async move { self.call(call).await.map(|_| ()) })
     }
 
-    /// As [`Client::ask`], for what takes its time: asked a second time, it would only take twice as long.
+    /// Like [`Client::call`], with longer timeouts for slow calls, where a retry would only double the
+    /// duration.
     pub(crate) async fn call_long<T, F, A>(&self, call: F) -> Result<T, ClientError>
     where
         F: FnMut(AuthChannel) -> A,
@@ -393,7 +401,8 @@ impl Client {
         self.call_with_timeouts(options.patience.max(LONG_TIMEOUT), options.attempt.max(LONG_ATTEMPT_TIMEOUT), call).await
     }
 
-    /// Asks until somebody answers: the node that last did well first, then the others in turn.
+    /// Sends a request until a node responds, starting with the last node that succeeded and then trying the
+    /// others in turn.
     pub(crate) async fn call<T, F, A>(&self, call: F) -> Result<T, ClientError>
     where
         F: FnMut(AuthChannel) -> A,
@@ -421,7 +430,8 @@ impl Client {
             let connection = AuthChannel { channel, token: self.shared.token.clone(), reason: self.shared.reason.clone() };
             let remaining = deadline.saturating_duration_since(Instant::now());
             let attempt_future = async {
-                // What is asked twice may hear another answer, so a node that was never heard is asked something else first.
+                // A repeated request may get a different response, so first probe a node that has not
+                // responded yet.
                 if !self.nodes(|nodes| nodes.is_responsive(index)) && !responds(connection.clone(), probe_timeout).await {
                     return None;
                 }
@@ -477,7 +487,7 @@ impl Client {
         }
     }
 
-    /// Why a node does not take this client, where certificates are the reason.
+    /// Returns why a node rejects this client, if the cause is a certificate problem.
     async fn diagnose_rejection(&self) -> Option<String> {
         if !self.shared.follows_leader {
             return None;
@@ -501,7 +511,8 @@ impl Client {
         }
     }
 
-    /// Goes to the leader next time, if the node said who it is; gives the node's wish for a pause.
+    /// Directs the next attempt to the leader if the node named one. Returns the retry delay that the node
+    /// requested.
     fn apply_hints(&self, metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
         let leader = metadata.get(LEADER_KEY).filter(|_| self.shared.follows_leader);
         if let Some(leader) = leader.and_then(|value| value.to_str().ok()) {
@@ -522,7 +533,7 @@ impl BatchSender for Client {
     }
 }
 
-/// Whether another node, or the same one later, may give another answer.
+/// Returns whether a retry, on another node or later on the same one, may give a different result.
 pub(crate) fn is_retryable(code: Code) -> bool {
     match code {
         Code::Unavailable

@@ -1,6 +1,7 @@
-//! How a whole cluster stands, put together from what each node tells: behind `fen cluster status` and the console.
+//! The cluster-wide status, combined from each node's report. Used by `fen cluster status` and the console.
 //!
-//! Each group is told as its leader sees it. Nodes that do not answer are named; the rest is told all the same.
+//! Each group is reported from its leader's view. Unresponsive nodes are listed, and the rest is still
+//! reported.
 
 #[allow(deprecated, reason = "programs written for release 0.2.0 know it by this name")]
 pub use crate::deprecated::Answer;
@@ -8,49 +9,51 @@ pub use crate::deprecated::Answer;
 use crate::wire;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What one node told: how it stands, and how it is where its release says so.
+/// One node's response: its status, and its health if its release reports that.
 pub type NodeStatusResponse = (wire::StatusReply, Option<wire::HealthReply>);
 
-/// How a whole cluster stands: each group as its leader sees it, and the nodes that do not answer.
+/// The cluster-wide status: each group from its leader's view, and the unresponsive nodes.
 #[derive(Clone, Default, PartialEq, Debug)]
 pub struct ClusterStatus {
-    /// One node's word on the cluster as a whole.
+    /// One node's view of the whole cluster.
     pub reply: wire::StatusReply,
-    /// The directory and the shards.
+    /// The cluster directory and the shards.
     pub groups: Vec<wire::GroupStatus>,
-    /// What is still to be done until everything is as wanted.
+    /// The remaining steps to reach the desired configuration.
     pub plan: Vec<String>,
-    /// Which versions each node knows.
+    /// The versions that each node supports.
     pub releases: Vec<wire::NodeRelease>,
-    /// Nodes that do not answer, and why.
+    /// Unresponsive nodes, with the error for each.
     pub silent: Vec<(u64, String)>,
-    /// How the others are.
+    /// The health of the responding nodes.
     pub healths: Vec<wire::HealthReply>,
-    /// Whether most others know the node no more that has told of the whole: it was removed, and what it says is old.
+    /// Whether most other nodes no longer know the node that supplied `reply`. If so, it was removed and its
+    /// view is stale.
     pub has_left: bool,
 }
 
-/// A group's name.
+/// Returns a group's display name.
 pub fn name(group: u32) -> String {
     if group == 0 { "directory".to_owned() } else { format!("shard {group}") }
 }
 
-/// How a node begins to say that its member of a group has stopped.
+/// Returns the prefix of the message with which a node reports that its replica of a group has stopped.
 pub fn has_stopped(group: u32) -> String {
     format!("{} has stopped there", name(group))
 }
 
-/// What a node says of its member of a group, where that has stopped.
+/// Returns a node's message about its stopped replica of a group, if any.
 pub fn stop_of(health: &wire::HealthReply, group: u32) -> Option<&String> {
     let prefix = has_stopped(group);
     health.refusals.iter().find(|reason| reason.starts_with(&prefix))
 }
 
 impl ClusterStatus {
-    /// From one node's word on the whole, and each node's on itself; `plan` and `releases` are still to come.
+    /// Combines one node's view of the cluster with each node's own status. `plan` and `releases` are left
+    /// empty.
     pub fn of(mut reply: wire::StatusReply, response: Vec<(u64, Result<NodeStatusResponse, String>)>) -> Self {
         if let Some(standby) = &mut reply.standby {
-            // Only who follows the other site knows why it cannot.
+            // Only the node that follows the other site knows why following fails.
             let statuses = response.iter().filter_map(|(_, response)| response.as_ref().ok()?.0.standby.as_ref());
             let error = statuses.map(|standby| &standby.fault).find(|error| !error.is_empty());
             standby.fault = error.cloned().unwrap_or_default();
@@ -59,7 +62,8 @@ impl ClusterStatus {
         let mut groups: BTreeMap<u32, wire::GroupStatus> = BTreeMap::new();
         let mut merge_group = |node: u64, status: wire::GroupStatus| {
             let existing = groups.get(&status.group);
-            // Only the leader knows who is behind; of others the one with the latest term.
+            // Prefer the leader's report, since only it knows the lag; otherwise use the one with the latest
+            // term.
             let rank = |status: &wire::GroupStatus, node: u64| (status.term, status.leader == node);
             if existing.is_none_or(|existing| rank(&status, node) > (existing.term, !existing.lags.is_empty())) {
                 groups.insert(status.group, status);
@@ -86,23 +90,24 @@ impl ClusterStatus {
         Self { reply, groups, silent: unresponsive, healths, has_left: unknown_count > known_count, ..Self::default() }
     }
 
-    /// Whether a group can commit: where any node has just found that it does, it does. Nodes of an earlier release do not try.
+    /// Returns whether a group can commit, which is true if any node's latest probe succeeded. Nodes of
+    /// earlier releases do not probe.
     pub fn commits(&self, group: &wire::GroupStatus) -> bool {
         let probes = self.healths.iter().flat_map(|health| &health.groups);
         let mut probes = probes.filter(|probes| probes.group == group.group).peekable();
         if probes.peek().is_none() { group.leader != 0 } else { probes.any(|probes| probes.fault.is_empty()) }
     }
 
-    /// Nodes that do not answer, or that others refuse to talk with.
+    /// Returns the nodes that are unresponsive or rejected by their peers.
     pub(crate) fn lost_nodes(&self) -> BTreeSet<u64> {
         let rejected = self.healths.iter().flat_map(|health| &health.refused);
-        // Each reason begins with whom it is about.
+        // Each reason starts with the node that it concerns.
         let rejected =
             rejected.filter_map(|reason| reason.strip_prefix("node ")?.split(' ').next()?.parse().ok());
         self.silent.iter().map(|(node, _)| *node).chain(rejected).collect()
     }
 
-    /// A group's voters that are lost, have stopped, or that its leader does not reach.
+    /// Counts a group's voters that are lost, stopped, or unreachable from its leader.
     pub(crate) fn lost_voters(&self, group: &wire::GroupStatus) -> usize {
         let mut lost = self.lost_nodes();
         lost.extend(group.lags.iter().filter(|lag| lag.is_silent).map(|lag| lag.node));
@@ -115,7 +120,7 @@ impl ClusterStatus {
         group.voters.iter().filter(|node| lost.contains(node)).count()
     }
 
-    /// How many more nodes may be lost before some group stops; nothing where one has stopped.
+    /// Returns how many more nodes can fail before a group stops, or `None` if one has already stopped.
     pub fn spare_nodes(&self) -> Option<usize> {
         let spare = |group: &wire::GroupStatus| {
             let spare = (group.voters.len().saturating_sub(1) / 2).checked_sub(self.lost_voters(group))?;
@@ -125,7 +130,7 @@ impl ClusterStatus {
         spare?.into_iter().min()
     }
 
-    /// What there is to say of versions: nothing, where all run the same and the newest is in force.
+    /// Returns a note about behaviour versions, or `None` if all nodes run the same version and it is active.
     pub fn versions(&self) -> Option<String> {
         let known = self.releases.iter().filter(|node| node.fault.is_empty());
         let (oldest, newest) = known

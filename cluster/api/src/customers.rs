@@ -1,4 +1,4 @@
-//! The customer file of a cluster, asked as that beside a ledger is.
+//! Access to a cluster's customer file, through the same interface as that of a standalone ledger.
 
 use crate::network::Network;
 use fen_connection::ConnectionError;

@@ -1,4 +1,4 @@
-//! What earlier releases called by other names, for programs that were written for them. Each stands where it stood.
+//! Deprecated aliases for names from earlier releases. Each is exported from its original path.
 
 #![allow(deprecated, reason = "they are declared here")]
 
@@ -6,7 +6,7 @@ use crate::client::ClientFuture;
 use crate::{BATCHING_DELAY_TIMEOUT, BatchingDelay, report, cluster_status, problems};
 use std::time::Duration;
 
-/// The name of [`BATCHING_DELAY_PATIENCE`] in release 0.1.0.
+/// The name of [`BATCHING_DELAY_TIMEOUT`] in release 0.1.0.
 #[deprecated(note = "it is called `BATCHING_DELAY_PATIENCE`")]
 pub const COMPANY_PATIENCE: Duration = BATCHING_DELAY_TIMEOUT;
 
@@ -18,7 +18,7 @@ pub type Company = BatchingDelay;
 #[deprecated(note = "it is called `ClientFuture`")]
 pub type Asked<'a, T> = ClientFuture<'a, T>;
 
-/// The name of [`StatusAnswer`](standing::StatusAnswer) in release 0.2.0.
+/// The name of [`NodeStatusResponse`](standing::StatusAnswer) in release 0.2.0.
 #[deprecated(note = "it is called `StatusAnswer`")]
 pub type Answer = cluster_status::NodeStatusResponse;
 

@@ -1,4 +1,4 @@
-//! Has other nodes lead what a node leads, before it is stopped: behind `fen cluster drain` and the console.
+//! Transfers leadership away from a node before it is stopped. Used by `fen cluster drain` and the console.
 
 use crate::client::{ClientFuture, call};
 use crate::services::cluster;
@@ -7,16 +7,17 @@ use crate::{Client, ClientError, wire};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a group may take to have another leader.
+/// Timeout for a group to change its leader.
 const LEADER_CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Between two looks.
+/// Interval between status polls.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Client {
-    /// Hands over each group that a node leads, by the node's own word on how it stands; gives those that it led.
+    /// Transfers the leadership of every group that a node leads according to its own status. Returns those
+    /// groups.
     ///
     /// # Errors
-    /// As any call, and where no other member can lead a group.
+    /// Returns an error if a call fails or no other replica can lead a group.
     pub fn drain<'a>(&'a self, node_status: &'a wire::StatusReply) -> ClientFuture<'a, Vec<u32>> {
         Box::pin(async move {
             let mut groups = Vec::new();
@@ -28,13 +29,13 @@ impl Client {
         })
     }
 
-    /// Has a node stop and start again: asked of that node itself.
+    /// Restarts a node. The request must be sent to that node.
     pub fn restart(&self, node: u64) -> ClientFuture<'_, ()> {
         let message = wire::RestartRequest { node };
         Box::pin(async move { call!(self.call, cluster.restart(message)).await.map(|_| ()) })
     }
 
-    /// Hands a group to the voter that lacks least, and waits until it leads.
+    /// Transfers a group's leadership to the voter with the least lag, and waits for the leader to change.
     async fn transfer_leadership(&self, group: &wire::GroupStatus, node: u64) -> Result<(), ClientError> {
         let group_id = group.group;
         let candidates = group.lags.iter().filter(|lag| group.voters.contains(&lag.node) && !lag.is_unheard);

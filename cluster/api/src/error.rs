@@ -1,30 +1,30 @@
-//! Why a client got no answer.
+//! Errors returned by the client.
 
 use thiserror::Error;
 
-/// Nothing is known of what was asked, unless it says so: ask again with the same ids.
+/// A failed call. Unless the variant states otherwise, the outcome is unknown: retry with the same ids.
 #[derive(Clone, Debug, Error)]
 pub enum ClientError {
-    /// No node answered in all the time that was given.
+    /// No node responded before the timeout.
     #[error("no node of {endpoints} answered within {seconds} s; the last said: {last}")]
     Unreachable {
-        /// Whom it asked.
+        /// The nodes that were tried.
         endpoints: String,
-        /// For how long.
+        /// The time spent trying, in seconds.
         seconds: u64,
-        /// The last node's reason.
+        /// The error from the last node tried.
         last: String,
     },
-    /// The cluster says that the request itself is wrong; asking again does not help.
+    /// The cluster rejected the request as invalid. Retrying will not help.
     #[error("refused: {0}")]
     Refused(String),
-    /// A node's disk is full, and it takes no writes until there is room: nothing was done.
+    /// A node's disk is full, and it accepts no writes until space is freed. The request had no effect.
     #[error("no room: {0}")]
     NoRoom(String),
-    /// An address, a certificate or a key that cannot be used.
+    /// An address, certificate or key is unusable.
     #[error("{0}")]
     Setup(String),
-    /// The answer is not what the protocol promises: another version, or damage.
+    /// The response violates the protocol, because of a version mismatch or corruption.
     #[error("the answer cannot be read: {0}")]
     Garbled(&'static str),
 }

@@ -1,4 +1,4 @@
-//! Exports on the wire: pages of records as messages and back, and a reader that goes from page to page.
+//! Wire format of exports: conversions between pages of records and messages, and a paginated reader.
 
 use crate::client::{Client, call};
 use crate::error::ClientError;
@@ -13,7 +13,7 @@ message_mappings! {
     ExportLine as ExportLine { booked_on, value_on } and { number: record, record: transfer }, ..wire::ExportLine::default();
 }
 
-/// What is asked for, as its message.
+/// Encodes an export request.
 pub fn export_message(request: &ExportRequest) -> wire::ExportRequest {
     wire::ExportRequest {
         period: period_message(&request.period),
@@ -24,7 +24,7 @@ pub fn export_message(request: &ExportRequest) -> wire::ExportRequest {
     }
 }
 
-/// What is asked of one shard.
+/// Decodes the export request for one shard.
 pub fn export_request(message: &wire::ExportPartRequest) -> (ExportRequest, PageRequest) {
     let request = message.asked.as_ref();
     let ids = request.map(|request| &request.account_ids[..]).unwrap_or_default();
@@ -43,7 +43,7 @@ pub fn export_request(message: &wire::ExportPartRequest) -> (ExportRequest, Page
     (export, page_request)
 }
 
-/// A shard's page as its message.
+/// Encodes one shard's page.
 pub fn export_part_message(shard: u32, page: &ExportPage) -> wire::ExportPart {
     let line = |line: &ExportLine| wire::ExportLine { shard, ..line.to_wire() };
     wire::ExportPart {
@@ -54,13 +54,13 @@ pub fn export_part_message(shard: u32, page: &ExportPage) -> wire::ExportPart {
     }
 }
 
-/// A line from its message, with the shard that booked it.
+/// Decodes an export line and the shard that booked it.
 pub fn export_line(message: &wire::ExportLine) -> Result<(u32, ExportLine), String> {
     Ok((message.shard, ExportLine::from_wire(message)?))
 }
 
 impl Client {
-    /// A page of an export; `after` is what the page before told, and empty for the first one.
+    /// Returns a page of an export. `after` is the cursor from the previous page, or empty for the first.
     pub async fn export(&self, request: &ExportRequest, after: &str) -> Result<wire::ExportPage, ClientError> {
         let message = wire::ExportRequest { after: after.to_owned(), ..export_message(request) };
         call!(self.call, history.export(message)).await

@@ -1,4 +1,5 @@
-//! The change feed on the wire: pages as messages and back, and a reader that goes on where it was broken off.
+//! Wire format of the change feed: conversions between pages and messages, and a reader that resumes after
+//! interruptions.
 
 use crate::client::{Client, is_retryable};
 use crate::error::ClientError;
@@ -10,14 +11,14 @@ use fen_ledger::feed::Gap;
 use fen_ledger::{Change, FeedRequest, FeedPage, FeedPosition};
 use tonic::Streaming;
 
-/// Changes of a page where the reader says nothing.
+/// Default number of changes per page.
 const PAGE_SIZE: u32 = 1_024;
 
 message_mappings! {
     NonMoneyRecord as Applied { code, ledger, about, product_id, day } and { stamp: timestamp, body: command };
 }
 
-/// What is asked of one shard; the position is its own.
+/// Decodes the feed request for one shard. The position is local to that shard.
 pub fn feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, String> {
     let from = if message.from.is_empty() { Ok(FeedPosition::BEGIN) } else { message.from.parse() };
     let code = message.code.map(u16::try_from).transpose();
@@ -30,7 +31,7 @@ pub fn feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, String> 
     })
 }
 
-/// A shard's page as its message; the positions are its own.
+/// Encodes one shard's page. The positions are local to that shard.
 pub fn feed_page_message(shard: u32, page: &FeedPage) -> wire::FeedPage {
     use wire::change::What;
     let change = |(position, change): &(FeedPosition, Change)| wire::Change {
@@ -58,7 +59,7 @@ pub fn feed_page_message(shard: u32, page: &FeedPage) -> wire::FeedPage {
     }
 }
 
-/// What changed, from its message; `None` where a newer release tells of something else.
+/// Decodes a change. Returns `None` for a kind of change added in a newer release.
 pub fn change(message: &wire::Change) -> Result<Option<Change>, String> {
     use wire::change::What;
     let Some(kind) = &message.what else { return Ok(None) };
@@ -71,8 +72,8 @@ pub fn change(message: &wire::Change) -> Result<Option<Change>, String> {
     }))
 }
 
-/// A feed being read. Where a node goes away in mid-stream, the next one is asked for what follows the last page: so
-/// a reader that has dealt with a page before it asks for the next one meets every change at least once.
+/// A change feed reader. If a node fails mid-stream, the reader resumes after the last page on the next node.
+/// A consumer that processes each page before requesting the next therefore sees every change at least once.
 pub struct Feed {
     client: Client,
     request: wire::FeedRequest,
@@ -80,14 +81,14 @@ pub struct Feed {
 }
 
 impl Client {
-    /// What happened, from a position on. Asks nothing yet.
+    /// Creates a reader for the changes from a given position. No request is sent yet.
     pub fn feed(&self, request: wire::FeedRequest) -> Feed {
         Feed { client: self.clone(), request, stream: None }
     }
 }
 
 impl Feed {
-    /// The next page; nothing once all is told. One that follows has no end.
+    /// Returns the next page, or `None` at the end of the feed. A feed in follow mode never ends.
     pub async fn page(&mut self) -> Result<Option<wire::FeedPage>, ClientError> {
         loop {
             let stream = match &mut self.stream {

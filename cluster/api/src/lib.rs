@@ -1,8 +1,8 @@
-//! What clients call: the protocol in gRPC, the records in it, and a client that finds the leader.
+//! The client API: the gRPC protocol, its records, and a client that finds the leader.
 //!
-//! The protocol is `proto/fen.proto`; [`wire`] is what `cargo xtask proto` made of it, kept so that a build needs no
-//! protobuf compiler. [`records`] turns its messages into
-//! the book's records and back. [`Client`] is what every program in this house uses.
+//! The protocol is defined in `proto/fen.proto`. [`wire`] is generated from it by `cargo xtask proto` and
+//! checked in, so that a build needs no protobuf compiler. [`records`] converts between its messages and the
+//! book's records. All programs in this workspace use [`Client`].
 
 mod access;
 pub mod replies;
@@ -37,7 +37,8 @@ mod batching;
 mod token;
 pub mod problems;
 
-/// What a call that may need a second person says for them: why it is to be done, and under which reference. In UTF-8.
+/// The metadata key for the reason and reference of a call that may need maker-checker approval. The value is
+/// UTF-8.
 pub const REASON_KEY: &str = "fen-reason";
 
 /// The protocol's messages and services, generated from `proto/fen.proto`.
@@ -53,7 +54,7 @@ pub mod wire {
     include!("wire.generated.rs");
 }
 
-/// FNV-1a.
+/// Computes the FNV-1a hash.
 const fn hash(bytes: &[u8]) -> u64 {
     let (mut hash, mut index) = (0xcbf2_9ce4_8422_2325_u64, 0);
     while index < bytes.len() {
@@ -68,7 +69,7 @@ const _: () = assert!(
     "proto/fen.proto has changed: run `cargo xtask proto`"
 );
 
-/// The protocol as programs read it: an encoded `FileDescriptorSet`, for gRPC reflection.
+/// The protocol as an encoded `FileDescriptorSet`, for gRPC reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!("descriptors.bin");
 
 pub use batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
@@ -82,20 +83,21 @@ pub use security::ClientSecurity;
 pub use cluster_status::ClusterStatus;
 pub use token::{TOKEN_VARIABLE, Token};
 
-/// The longest message on the wire, either way: a full batch of records and its frame.
+/// Maximum message size in either direction: a full batch of records plus framing.
 pub const MESSAGE_BYTES_MAX: usize = 4 << 20;
 
-/// The metadata key under which a node says where clients reach the leader.
+/// The metadata key under which a node returns the leader's client address.
 pub const LEADER_KEY: &str = "fen-leader";
 
-/// The metadata key under which a busy node says when to ask again, in milliseconds.
+/// The metadata key under which an overloaded node returns the retry delay, in milliseconds.
 pub const RETRY_KEY: &str = "fen-retry-ms";
 
-/// The metadata key with which a caller says who may answer a read: `member` is any member of the shard, as it has
-/// the books; without it the leader answers, once a majority has confirmed that it leads.
+/// The metadata key with which a caller selects read consistency. With `member`, any replica of the shard
+/// responds from its local state. Without it, the leader responds after a quorum has confirmed its
+/// leadership.
 pub const READ_KEY: &str = "fen-read";
 
-/// The metadata key under which an answer by a member says how old it is at most, in milliseconds.
+/// The metadata key under which a replica returns the maximum age of its response, in milliseconds.
 pub const AGE_KEY: &str = "fen-age-ms";
 
 // Deprecated names from earlier releases.

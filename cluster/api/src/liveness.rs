@@ -1,5 +1,4 @@
-//! A node that says nothing, and one that says too little: telling one that hangs from one with much to do, and why a connection was
-//! refused.
+//! Detects unresponsive nodes, distinguishing a hung node from a busy one, and describes connection errors.
 
 use crate::services::cluster;
 use crate::token::AuthChannel;
@@ -9,22 +8,22 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Status;
 
-/// How long a node may take to say how it stands, where there is another one to ask; twice as long with each node that was given up,
-/// lest a busy cluster is asked for more and more.
+/// Timeout of a status probe when another node is available. It doubles with each node that is abandoned, so
+/// that a busy cluster is not flooded with requests.
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(900);
 pub(crate) const PROBE_TIMEOUT_MAX: Duration = Duration::from_secs(5);
 
-/// After so long without an answer a node is asked something else, and has as long again to say anything.
+/// After this long without a response, a node is sent a probe and has the same time again to respond.
 const HANG_PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// An attempt that begins at the last moment has so long to say why it fails.
+/// Minimum time for an attempt that starts just before the deadline, so that it can report why it failed.
 const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_millis(200);
 
-/// How long a client tries to reach anybody at all, before it has its whole patience.
+/// The timeout for first contact with any node. After first contact, the client's full timeout applies.
 #[derive(Default)]
 pub(crate) struct FirstContact {
     pub(crate) timeout: Option<Duration>,
-    /// Whether some node has ever said something.
+    /// Whether any node has ever responded.
     has_response: AtomicBool,
 }
 
@@ -33,7 +32,7 @@ impl FirstContact {
         Self { timeout: Some(timeout), ..Self::default() }
     }
 
-    /// What a call came to. A status without a cause is a node's own.
+    /// Records a call's outcome. A status without a source error came from a node.
     pub(crate) fn record<T>(&self, result: Option<&Result<T, Status>>) {
         let has_response = result.is_some_and(|result| match result {
             Ok(_) => true,
@@ -44,7 +43,8 @@ impl FirstContact {
         }
     }
 
-    /// Ends once a call that has begun then has reached nobody in time. A node that works on it is asked something else, which it answers.
+    /// Completes if a call started at `started` has reached no node in time. A node that is still processing
+    /// the call is detected by a status probe.
     pub(crate) async fn wait_for_timeout(&self, channel: &AuthChannel, started: Instant) {
         let has_response = || self.has_response.load(Ordering::Relaxed);
         if let Some(timeout) = self.timeout.filter(|_| !has_response()) {
@@ -62,21 +62,22 @@ impl FirstContact {
         std::future::pending::<()>().await;
     }
 
-    /// Whether a call that has begun then is to be given up, for nobody was ever reached.
+    /// Returns whether a call started at `started` should be abandoned because no node was ever reached.
     pub(crate) fn is_timed_out(&self, started: Instant) -> bool {
         let is_expired = self.timeout.is_some_and(|timeout| started.elapsed() >= timeout);
         is_expired && !self.has_response.load(Ordering::Relaxed)
     }
 }
 
-/// Whether a node says how it stands. Whatever it says, it is there.
+/// Returns whether a node responds to a status probe. Any response counts, even an error.
 pub(crate) async fn responds(channel: AuthChannel, timeout: Duration) -> bool {
     let mut node = cluster(channel);
     tokio::time::timeout(timeout, node.status(wire::StatusRequest {})).await.is_ok()
 }
 
-/// Ends once a node that does not answer a call is silent to another question, too, while another node speaks: it hangs, or its machine is
-/// gone. Where all are slow they have much to do, and asking again would only add to it.
+/// Completes once a node with an outstanding call also ignores a probe while another node responds, which
+/// means that it is hung or its host is down. If all nodes are slow they are overloaded, and a retry would
+/// only add load.
 pub(crate) async fn detect_hang(channel: AuthChannel, other: AuthChannel) {
     loop {
         tokio::time::sleep(HANG_PROBE_INTERVAL).await;
@@ -88,7 +89,7 @@ pub(crate) async fn detect_hang(channel: AuthChannel, other: AuthChannel) {
     }
 }
 
-/// What a status says with all its causes. What certificates have to do with it: `refusal.rs`.
+/// Formats a status with all its causes. See `refusal.rs` for certificate errors.
 pub(crate) fn message(status: &Status) -> String {
     let mut message = status.message().to_owned();
     let mut cause = std::error::Error::source(status);

@@ -1,6 +1,8 @@
-//! Released messages and the values that they stand for: each is declared once, by its fields, and made and read by that.
+//! Mappings between released wire messages and their domain values. Each is declared once by its fields, and
+//! both conversions are generated from that.
 //!
-//! Nothing is judged here. Only what does not fit a value's field at all is refused, by the field's name.
+//! Nothing is validated here. A field is rejected, by name, only if it cannot be represented in the domain
+//! value at all.
 
 use crate::wire;
 use fen_book::loan::money::Money;
@@ -11,13 +13,13 @@ use fen_book::{
 use fen_ledger::Total;
 use std::sync::Arc;
 
-/// Both halves as one.
+/// Joins the two halves of a wire integer into a `u128`.
 pub fn wide(value: Option<wire::Uint128>) -> u128 {
     let value = value.unwrap_or_default();
     u128::from(value.high) << 64 | u128::from(value.low)
 }
 
-/// One in two halves; absent where it is zero.
+/// Splits a `u128` into two halves. Returns `None` for zero.
 pub fn halves(value: u128) -> Option<wire::Uint128> {
     let bytes = value.to_le_bytes();
     let (low, high) = bytes.split_at(8);
@@ -25,7 +27,7 @@ pub fn halves(value: u128) -> Option<wire::Uint128> {
     (value != 0).then(|| wire::Uint128 { high: half(high), low: half(low) })
 }
 
-/// A value as a field of a message.
+/// Conversion between a value and a message field.
 pub(crate) trait MessageField<M>: Sized {
     fn to_wire(&self) -> M;
 
@@ -101,13 +103,15 @@ impl<T: MessageField<M>, M> MessageField<Vec<M>> for Vec<T> {
     }
 }
 
-/// A field of a message, read; a mistake bears its name.
+/// Decodes a message field, prefixing any error with the field's name.
 pub(crate) fn field<T: MessageField<M>, M>(name: &str, wire_value: &M) -> Result<T, String> {
     T::from_wire(wire_value).map_err(|reason| format!("{name} {reason}"))
 }
 
-/// Declares values with their messages: the fields that both have under one name, then those that the message calls otherwise. What only the value
-/// has follows `..`, what only the message has behind a comma. Names before it are functions that read and make the message.
+/// Declares values with their messages: first the fields that have the same name in both, then those that the
+/// message names differently. Defaults for fields that only the value has follow `..`, and those for fields
+/// that only the message has follow a comma. Names before the declaration become functions that decode and
+/// encode the message.
 macro_rules! message_mappings {
     ($($(
         $(#[doc = $to:literal])+ $vis:vis $read:ident, $(#[doc = $from:literal])+ $tell:ident:
@@ -130,7 +134,7 @@ macro_rules! message_mappings {
             }
         }
 
-        /// What is not there is as good as an empty one.
+        /// An absent message is decoded as an empty one.
         impl $crate::message_mappings::MessageField<Option<$crate::wire::$message>> for $value {
             fn to_wire(&self) -> Option<$crate::wire::$message> {
                 Some($crate::message_mappings::MessageField::to_wire(self))

@@ -1,7 +1,7 @@
-//! A cluster's books over the network, for programs that wait for their answers.
+//! Blocking access to a cluster's ledger over the network.
 //!
-//! **Invariants.** A client asks again under the same ids until it has an answer, so `exists` may mean that the first asking was
-//! done. Questions of many ids are asked in parts that one answer can hold.
+//! **Invariants.** The client retries with the same ids until it gets a response, so `exists` may mean that
+//! the first attempt succeeded. Queries for many ids are split into chunks that each fit into one response.
 
 use crate::texts::BlockingTextNodes;
 use crate::{Client, ClientError, replies, export};
@@ -17,25 +17,25 @@ use std::time::Instant;
 use tokio::runtime::{Handle, Runtime};
 use tokio::sync::oneshot;
 
-/// Accounts that are asked for at once with their reservations: each may have many.
+/// Maximum number of accounts per position query. Each may have many pending transfers.
 const POSITIONS_MAX: usize = 1_024;
 
-/// Loans, deposits and the like that are asked for at once: a loan comes with its schedule.
+/// Maximum number of loans, deposits and similar items per query. Each loan includes its schedule.
 const REPORT_ITEMS_MAX: usize = 256;
 
-/// Transfers in a command that goes over the first connection: small ones of one client travel together.
+/// Commands with at most this many transfers use the first connection, so that one client can batch them.
 const SMALL_COMMAND_TRANSFERS_MAX: usize = 64;
 
-/// A cluster's books over the network, for programs that wait for their answers.
+/// A blocking connection to a cluster's ledger over the network.
 pub struct Network {
     runtime: Handle,
-    /// Its own threads, where it has some.
+    /// The runtime, if this connection owns one.
     owned_runtime: Option<Arc<Runtime>>,
     clients: Vec<Client>,
     next: AtomicUsize,
-    /// At least one.
+    /// The cached number of shards, at least one.
     shards: Mutex<Option<usize>>,
-    /// Where commands go one after the other: what says that the one before is answered.
+    /// In ordered mode, the signal that the previous command has completed.
     previous_done: Option<Mutex<Option<oneshot::Receiver<()>>>>,
 }
 
@@ -52,10 +52,11 @@ impl From<ClientError> for ConnectionError {
 }
 
 impl Network {
-    /// Reaches a cluster over so many connections; `connect` is called for each, where something waits for the network.
+    /// Connects to a cluster with the given number of connections. `connect` is called once for each, inside
+    /// the async runtime.
     ///
     /// # Errors
-    /// What `connect` says, or that no thread can be started.
+    /// Returns the error from `connect`, or an error if the runtime's threads cannot be started.
     pub fn reach<E: From<ClientError>>(
         connections: usize,
         connect: impl Fn() -> Result<Client, E>,
@@ -73,7 +74,7 @@ impl Network {
         Ok(Self { owned_runtime: Some(Arc::new(runtime)), ..Self::from_parts(handle, clients) })
     }
 
-    /// Over a client that is there, with threads of others. To be asked where a thread may wait.
+    /// Wraps an existing client and runtime. Use it only on threads that may block.
     pub fn on(runtime: Handle, client: Client) -> Self {
         Self::from_parts(runtime, vec![client])
     }
@@ -83,25 +84,25 @@ impl Network {
         Self { runtime, owned_runtime: None, clients, next, shards, previous_done: None }
     }
 
-    /// The same, where each command is sent when the one before has its answer: what was handed over first is done first,
-    /// whichever node or connection carries it.
+    /// Enables ordered mode: each command is sent only after the previous one has completed, so commands
+    /// execute in submission order on any node or connection.
     #[must_use]
     pub fn in_order(self) -> Self {
         Self { previous_done: Some(Mutex::default()), ..self }
     }
 
-    /// One of the connections, in turn: for what is no part of the books, such as the cluster's own state.
+    /// Returns one of the clients, round robin, for calls outside the ledger such as cluster status.
     pub fn client(&self) -> &Client {
         let index = self.next.fetch_add(1, Ordering::Relaxed);
         &self.clients[index % self.clients.len()]
     }
 
-    /// Runs something that waits for the network.
+    /// Runs a future to completion, blocking the current thread.
     pub fn block_on<T>(&self, work: impl Future<Output = T>) -> T {
         self.runtime.block_on(work)
     }
 
-    /// Asks for many things in parts.
+    /// Runs a query for many ids in chunks.
     fn query_in_chunks<I, T, F>(
         &self,
         ids: &[I],
@@ -159,11 +160,12 @@ impl Connection for Network {
         self.runtime.spawn(async move {
             let (previous, done) = ordering.unzip();
             if let Some(previous) = previous.flatten() {
-                // One that failed lets the next one go, which then fails too or is told what is so.
+                // A failed command also releases the next one, which then either fails too or gets a result
+                // for the actual state.
                 drop(previous.await);
             }
             sender.complete(send(&client, &command).await.map_err(ConnectionError::from));
-            // Nobody may be behind it.
+            // There may be no command waiting behind this one.
             let _send_result = done.map(|done: oneshot::Sender<()>| done.send(()));
         });
         Ok(PendingReply::Remote(Box::new(receiver)))
@@ -294,10 +296,11 @@ async fn send(client: &Client, command: &Body) -> Result<Reply, ClientError> {
 type ReplyResult = Result<Reply, ConnectionError>;
 type ReplySlot = Arc<(Mutex<Option<ReplyResult>>, Condvar)>;
 
-/// Where a task leaves a reply; nothing left is a fault.
+/// The sending side of a task's reply slot. Dropping it without a reply produces an error.
 struct ReplySender(ReplySlot);
 
-/// Who waits for it. The thread sleeps meanwhile: on a machine that the nodes share, one that spins would be paid by them.
+/// The receiving side of a reply slot. The thread sleeps while it waits, because spinning would take CPU time
+/// from nodes on the same machine.
 struct ReplyReceiver(ReplySlot);
 
 impl ReplySender {

@@ -1,4 +1,4 @@
-//! The nodes that a client knows: its connections to them, and which one it asks next.
+//! The nodes known to a client: its connections to them and the choice of which to try next.
 
 use crate::error::ClientError;
 use crate::security::ClientSecurity;
@@ -6,33 +6,33 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
 
-/// A node that cannot be reached within this is given up.
+/// Timeout for connecting to a node.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// A node with calls under way is pinged so often, and given up when it does not answer that in time: one that has
-/// stopped is told from one that has much to do.
+/// Ping interval for a node with calls in flight. A node that misses the ping timeout is abandoned, which
+/// distinguishes a stalled node from a busy one.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 
-/// Whom to ask.
+/// The nodes that a client can send requests to.
 pub(crate) struct Nodes {
     addresses: Vec<String>,
     channels: Vec<Channel>,
     preferred: usize,
-    /// Those that have said something since they were given up last.
+    /// The nodes that have responded since they last failed.
     responsive: BTreeSet<usize>,
 }
 
 impl Nodes {
-    /// These nodes; each is connected to when it is first asked.
+    /// Creates the set for these addresses. Each connection is opened on first use.
     pub(crate) fn from_addresses(addresses: &[String], security: Option<&ClientSecurity>) -> Result<Self, ClientError> {
         let channels =
             addresses.iter().map(|address| channel(address, security)).collect::<Result<_, _>>()?;
         Ok(Self { addresses: addresses.to_vec(), channels, preferred: 0, responsive: BTreeSet::new() })
     }
 
-    /// One node, over a connection that is there already.
+    /// Creates a set of one node from an existing connection.
     pub(crate) fn from_channel(channel: Channel) -> Self {
         let (addresses, channels) = (vec!["this node".to_owned()], vec![channel]);
         Self { addresses, channels, preferred: 0, responsive: BTreeSet::new() }
@@ -54,7 +54,7 @@ impl Nodes {
         self.channels[(index + 1) % self.channels.len()].clone()
     }
 
-    /// Whether a node is there as far as anybody knows; where no other one could be asked, it is taken for granted.
+    /// Returns whether a node is known to be responsive. If it is the only node, it is assumed to be.
     pub(crate) fn is_responsive(&self, index: usize) -> bool {
         self.channels.len() < 2 || self.responsive.contains(&index)
     }
@@ -63,7 +63,7 @@ impl Nodes {
         self.responsive.insert(index);
     }
 
-    /// The next one's turn, unless somebody else has already moved on.
+    /// Marks a node as failed and moves on to the next one, unless another call already has.
     pub(crate) fn mark_failed(&mut self, index: usize) {
         self.responsive.remove(&index);
         if self.preferred == index {
@@ -91,7 +91,7 @@ fn channel(address: &str, security: Option<&ClientSecurity>) -> Result<Channel, 
         let mut tls = ClientTlsConfig::new()
             .ca_certificate(Certificate::from_pem(&security.authority))
             .domain_name(&security.server_name);
-        // Who shows a token may do without.
+        // A client that uses a token needs no certificate.
         if !security.certificate.is_empty() {
             tls = tls.identity(Identity::from_pem(&security.certificate, &security.key));
         }

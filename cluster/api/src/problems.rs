@@ -1,6 +1,7 @@
-//! What somebody has to look at in a cluster, the worst first, each with what to do about it.
+//! Cluster problems that need an operator's attention, most severe first, each with a remedy.
 //!
-//! The first question is whether customers can pay: whether each shard can commit now. All else is what may keep it from that soon.
+//! The primary check is whether customers can pay, that is, whether each shard can commit now. The other
+//! checks find what may soon prevent that.
 
 #[allow(deprecated, reason = "programs written for release 0.2.0 know it by this name")]
 pub use crate::deprecated::Trouble;
@@ -12,28 +13,29 @@ use crate::wire;
 use fen_terms::shown::{count, plural};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A member that lacks more entries than this is behind; fewer are on their way.
+/// A replica that lags by more entries than this is reported. A smaller lag is normal replication in flight.
 const LAG_ENTRIES_MAX: u64 = 1_000;
-/// Clocks that the network sets differ by some milliseconds.
+/// Clock skew threshold. Network-synchronised clocks differ by a few milliseconds.
 const CLOCK_SKEW_MS_MAX: i64 = 250;
-/// Of a disk that has less than this part free, and less than so much, somebody should know.
+/// A disk is reported when its free space is below both this fraction and the byte threshold.
 const DISK_FREE_DIVISOR: u64 = 10;
 const DISK_FREE_BYTES: u64 = 5 << 30;
-/// Stamps rise faster than the clock for a moment where much is posted at once.
+/// Threshold for timestamps ahead of the clock. They briefly run ahead when many transfers are posted at
+/// once.
 const TIME_AHEAD_MS: u64 = 1_000;
-/// A file is written every few seconds, or so often as the configuration says.
+/// Archive lag threshold. An archive file is written every few seconds, or as configured.
 const ARCHIVE_BEHIND_MS: u64 = 120_000;
-/// A standby is a few seconds behind.
+/// Standby lag threshold. A standby is normally a few seconds behind.
 const STANDBY_BEHIND_MS: u64 = 60_000;
-/// A certificate that ends sooner is to be renewed.
+/// A certificate that expires within this many days should be renewed.
 const CERTIFICATE_DAYS: i32 = 21;
 
-/// One thing to look at.
+/// A problem that needs attention.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Problem {
-    /// What is the case.
+    /// A description of the problem.
     pub what: String,
-    /// What to do.
+    /// The remedy.
     pub help: &'static str,
 }
 
@@ -44,12 +46,12 @@ impl Problem {
 }
 
 impl ClusterStatus {
-    /// What is to be looked at, the worst first.
+    /// Returns the cluster's problems, most severe first.
     pub fn troubles(&self) -> Vec<Problem> {
         collect_problems(self)
     }
 
-    /// Whether the cluster is founded and there is nothing to look at.
+    /// Returns whether the cluster is initialised and has no problems.
     pub fn is_well(&self) -> bool {
         self.troubles().is_empty() && !self.reply.nodes.is_empty()
     }
@@ -65,7 +67,8 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Problem> {
         ));
     }
     let rejected = rejected_nodes(status);
-    // Its peers' reason says why it does not answer, and that starting it does not help.
+    // For a rejected node, its peers' reason explains why it does not respond and that starting it will not
+    // help.
     let is_rejected = |node: &u64| rejected.iter().any(|reason| reason.starts_with(&format!("node {node} ")));
     let rejection_problems = rejected.iter().map(|reason| {
         Problem::new(
@@ -119,7 +122,7 @@ fn stalled_standbys(status: &ClusterStatus) -> impl Iterator<Item = Problem> {
     })
 }
 
-/// A standby that does not follow, and a site whose place was taken.
+/// Reports a fenced site, or a standby that is failing or lagging.
 fn site_problem(status: &ClusterStatus) -> Option<Problem> {
     if let Some(fence) = &status.reply.fence {
         let successor = if fence.site.is_empty() { "another site" } else { &fence.site };
@@ -143,7 +146,8 @@ fn site_problem(status: &ClusterStatus) -> Option<Problem> {
     ))
 }
 
-/// Why nodes are refused: what each peer says of the same, in its own words, is told once, by who says most.
+/// Returns the reasons why nodes are rejected. If several peers report the same problem, only the longest
+/// message is kept.
 fn rejected_nodes(status: &ClusterStatus) -> Vec<&String> {
     let mut reasons: BTreeMap<&str, &String> = BTreeMap::new();
     for reason in status.healths.iter().flat_map(|health| &health.refused) {
@@ -156,7 +160,7 @@ fn rejected_nodes(status: &ClusterStatus) -> Vec<&String> {
     reasons.into_values().collect()
 }
 
-/// Nodes that answer clients, and not the leaders of their groups.
+/// Reports nodes that respond to clients but not to their groups' leaders.
 fn unreachable_replicas(status: &ClusterStatus) -> Vec<Problem> {
     let lost = status.lost_nodes();
     let unresponsive = status
@@ -173,7 +177,8 @@ fn unreachable_replicas(status: &ClusterStatus) -> Vec<Problem> {
     unresponsive.into_iter().map(problem).collect()
 }
 
-/// Shards whose stamps are ahead of the time of day, as every member finds that says so.
+/// Reports shards whose timestamps are ahead of the wall clock, using the smallest offset that any replica
+/// reports.
 fn time_ahead(status: &ClusterStatus) -> Vec<Problem> {
     let mut smallest: BTreeMap<u32, u64> = BTreeMap::new();
     for group in status.healths.iter().flat_map(|health| &health.groups).filter(|group| group.time_ahead_ms > 0)
@@ -191,7 +196,7 @@ fn time_ahead(status: &ClusterStatus) -> Vec<Problem> {
     ahead.map(problem).collect()
 }
 
-/// Whether a group can commit: where any node finds that it does, it does.
+/// Reports a group that cannot commit. A successful probe from any node means that it can.
 fn commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Problem> {
     let probes = status.healths.iter().flat_map(|health| &health.groups);
     let probes: Vec<&wire::GroupHealth> = probes.filter(|probes| probes.group == group.group).collect();
@@ -205,14 +210,14 @@ fn commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<P
     let reason = match probes.first() {
         Some(_) if probes.iter().any(|probes| probes.fault.is_empty()) => return None,
         Some(first) => first.fault.clone(),
-        // Nodes of an earlier release do not try.
+        // Nodes of earlier releases do not probe.
         None if group.leader == 0 => "nobody leads it".to_owned(),
         None => return None,
     };
     Some(Problem::new(format!("{name} cannot commit, {impact}: {reason}"), remedy))
 }
 
-/// Nodes that do not reach a group which others reach: their clients cannot pay there.
+/// Reports nodes that cannot reach a group that others can, so that their clients cannot pay through it.
 fn partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Problem> {
     let probe = |health: &wire::HealthReply| {
         let probe = health.groups.iter().find(|probe| probe.group == group.group)?;
@@ -229,7 +234,7 @@ fn partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Optio
     ))
 }
 
-/// Log archives that have stopped, of which some member knows the most.
+/// Reports stalled log archives, using the smallest lag that any replica reports.
 fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Problem>) {
     let mut all: BTreeMap<u32, &wire::ArchiveHealth> = BTreeMap::new();
     for archive in status.healths.iter().flat_map(|health| &health.archives) {
@@ -256,12 +261,12 @@ fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Problem>) {
     }
 }
 
-/// Members that are lost or behind.
+/// Reports lost and lagging replicas.
 fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Problem> {
     let name = name(group.group);
     let (lost, voters) = (status.lost_voters(group), group.voters.len());
     let mut problems = Vec::new();
-    // Of one that has stopped, this is no news; nor of one that was never meant to outlive a node.
+    // Not reported for a group that has already stopped, or that was never meant to survive a node failure.
     if voters > 1 && voters.saturating_sub(lost + 1) <= voters / 2 && status.commits(group) {
         let remedy = if lost > 0 {
             "bring the lost nodes back before anything else is stopped"
@@ -270,7 +275,7 @@ fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Pr
         };
         problems.push(Problem::new(format!("{name}: with one more node lost it stops"), remedy));
     }
-    // What one lacks that has not answered a new leader yet is not known.
+    // The lag of a replica that has not yet responded to a new leader is unknown.
     for lag in group.lags.iter().filter(|lag| lag.entries > LAG_ENTRIES_MAX && !lag.is_unheard) {
         problems.push(Problem::new(
             format!("{name}: node {} lacks {} entries", lag.node, count(lag.entries)),
@@ -280,7 +285,7 @@ fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Pr
     problems
 }
 
-/// What a node's machine may soon keep it from.
+/// Reports host conditions that may soon stop a node.
 fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Problem>) {
     let node = health.node;
     let free = health.disk_free_bytes;
@@ -372,7 +377,7 @@ mod tests {
                 .iter()
                 .any(|description| description.contains("one more node lost"))
         };
-        // A majority of 2 is 2, of 3 is 2, of 4 is 3, of 5 is 3.
+        // The quorum is 2 of 2, 2 of 3, 3 of 4, and 3 of 5.
         let found: Vec<(u64, u64)> = (1..=5)
             .flat_map(|voters| (0..=2).map(move |unresponsive| (voters, unresponsive)))
             .filter(|(v, s)| s < v && at_risk(*v, *s))

@@ -1,6 +1,7 @@
-//! What digests and proofs are made from, on the wire: heads of shards, paths in their trees; and the client's calls.
+//! Wire format of the inputs to digests and proofs (shard heads and Merkle paths), and the client calls.
 //!
-//! Each shard has a tree of its own, and so a digest of its own. The signer has the key; the cluster never has it.
+//! Each shard has its own tree and therefore its own digest. The signer holds the key; the cluster never
+//! does.
 
 use crate::client::{Client, call, id_message};
 use crate::error::ClientError;
@@ -19,7 +20,8 @@ message_mappings! {
     }, ..wire::LedgerTotals::default();
 }
 
-/// A ledger's totals as their message; how many of its accounts are the bank's own is told where that is asked for.
+/// Encodes a ledger's totals. The number of the bank's own accounts is filled in separately, where it is
+/// requested.
 pub fn totals_message(ledger: u32, totals: &LedgerTotals) -> wire::LedgerTotals {
     wire::LedgerTotals { ledger, ..totals.to_wire() }
 }
@@ -28,7 +30,7 @@ fn totals(message: &wire::LedgerTotals) -> Option<(u32, LedgerTotals)> {
     Some((message.ledger, LedgerTotals::from_wire(message).ok()?))
 }
 
-/// A shard's head as its message.
+/// Encodes a shard's head.
 pub fn head_message(shard: u32, head: &HistoryHead) -> wire::Head {
     wire::Head {
         shard,
@@ -42,7 +44,7 @@ pub fn head_message(shard: u32, head: &HistoryHead) -> wire::Head {
     }
 }
 
-/// A shard's head from its message; `None` where it cannot be one.
+/// Decodes a shard's head. Returns `None` if the message is invalid.
 pub fn head(message: &wire::Head) -> Option<HistoryHead> {
     let books = Some(&message.books[..]).filter(|books| !books.is_empty());
     Some(HistoryHead {
@@ -55,12 +57,12 @@ pub fn head(message: &wire::Head) -> Option<HistoryHead> {
     })
 }
 
-/// A hash from its bytes.
+/// Decodes a hash.
 pub fn hash(bytes: &[u8]) -> Option<TreeHash> {
     bytes.try_into().ok().map(TreeHash::new)
 }
 
-/// A path from its bytes.
+/// Decodes a Merkle path.
 pub fn path(hashes: &[Vec<u8>]) -> Option<Vec<TreeHash>> {
     hashes.iter().map(|bytes| hash(bytes)).collect()
 }
@@ -68,7 +70,7 @@ pub fn path(hashes: &[Vec<u8>]) -> Option<Vec<TreeHash>> {
 const MALFORMED: ClientError = ClientError::Garbled("a hash, a sum or a record that is none");
 
 impl Client {
-    /// What a digest says of each shard, or of one; `0` is all.
+    /// Returns the head that a digest records for one shard, or for all shards if `shard` is `0`.
     pub async fn heads(&self, shard: u32, books: bool) -> Result<Vec<(u32, HistoryHead)>, ClientError> {
         let message = wire::HeadsRequest { shard, books };
         let heads = call!(self.call, history.get_heads(message)).await?.heads;
@@ -76,7 +78,7 @@ impl Client {
         heads.iter().map(decode).collect::<Option<_>>().ok_or(MALFORMED)
     }
 
-    /// That a transfer is among the first `size` records of a shard.
+    /// Returns a proof that a transfer is among the first `size` records of a shard.
     pub async fn inclusion(
         &self,
         shard: u32,
@@ -86,7 +88,7 @@ impl Client {
         self.prove_inclusion(shard, transfer.get(), size, wire::InclusionRequest::default()).await
     }
 
-    /// The same, with the records before it that say who asked for it.
+    /// Returns an inclusion proof together with the preceding records that identify the transfer's caller.
     pub async fn inclusion_with_caller(
         &self,
         shard: u32,
@@ -97,8 +99,8 @@ impl Client {
         self.prove_inclusion(shard, transfer.get(), size, request).await
     }
 
-    /// That an order which moved no money is among the first `size` records of a shard, by an excerpt; with the records before it that
-    /// say who asked for it, if they are wanted.
+    /// Returns an excerpt proving that an operation which moved no money is among the first `size` records of
+    /// a shard. Optionally includes the preceding records that identify its caller.
     pub async fn inclusion_of_order(
         &self,
         shard: u32,
@@ -122,7 +124,7 @@ impl Client {
         call!(self.call, history.prove_inclusion(message)).await
     }
 
-    /// That the first `newer` records of a shard begin with its first `older`.
+    /// Returns a proof that the first `older` records of a shard are a prefix of its first `newer` records.
     pub async fn consistency(
         &self,
         shard: u32,

@@ -1,5 +1,6 @@
-//! The protocol's messages as the book's records, and back. Nothing is judged here: what a field may hold is for
-//! the book to say, with a status. Only what does not fit a record's field at all is refused.
+//! Conversions between protocol messages and the book's records. Nothing is validated here: the book
+//! validates field values and returns a status. A value is rejected only if it cannot be represented in the
+//! record's field at all.
 
 pub use crate::mapping::{halves, wide};
 
@@ -12,59 +13,59 @@ use fen_book::{
 };
 use zerocopy::{FromBytes, IntoBytes};
 
-/// Bytes of a record.
+/// Size of a packed record, in bytes.
 pub const RECORD_BYTES: usize = 128;
-/// Bytes of a result.
+/// Size of a packed result, in bytes.
 pub const RESULT_BYTES: usize = 16;
 
 message_mappings! {
-    /// An account's message as its record.
+    /// Decodes an account.
     pub account,
-    /// An account's record as its message.
+    /// Encodes an account.
     account_message: Account as Account {
         id, debits_pending, debits_posted, credits_pending, credits_posted, user_data_128, user_data_64, user_data_32, ledger, code,
         flags, timestamp,
     } ..Account::default();
 
-    /// A transfer's message as its record.
+    /// Decodes a transfer.
     pub transfer,
-    /// A transfer's record as its message.
+    /// Encodes a transfer.
     transfer_message: Transfer as Transfer {
         id, debit_account_id, credit_account_id, amount, pending_id, user_data_128, user_data_64, user_data_32, timeout, ledger, code,
         flags, timestamp,
     };
 
-    /// A filter's message as the book reads it.
+    /// Decodes an account filter.
     pub account_filter,
-    /// A filter as its message.
+    /// Encodes an account filter.
     account_filter_message: AccountFilter as AccountFilter {
         account_id, user_data_128, user_data_64, user_data_32, code, timestamp_min, timestamp_max, limit, debits, credits, reversed,
     };
 
-    /// A filter's message as the book reads it.
+    /// Decodes a query filter.
     pub query_filter,
-    /// A filter as its message.
+    /// Encodes a query filter.
     query_filter_message: QueryFilter as QueryFilter {
         user_data_128, user_data_64, user_data_32, ledger, code, timestamp_min, timestamp_max, limit, reversed,
     };
 
-    /// An opening's message as its record.
+    /// Decodes an account opening.
     pub opening,
-    /// An opening's record as its message.
+    /// Encodes an account opening.
     opening_message: AccountOpening as AccountOpening {
         account, limit, opening_debit, opening_credit, contra_account_id, transfer_id,
     } ..AccountOpening::default();
 
-    /// The end of a chain, its message as its record.
+    /// Decodes a request to post or void a chain.
     pub chain_end,
-    /// The end of a chain as its message.
+    /// Encodes a request to post or void a chain.
     chain_end_message: ChainEnd as ChainEnd { id, pending_id, flags } ..ChainEnd::default();
 
     LimitChange as LimitChange { account_id, limit };
     Balances as Balances { debits_pending, debits_posted, credits_pending, credits_posted };
 }
 
-/// A balance line as its message.
+/// Encodes a balance line.
 pub fn balance_message(line: &BalanceLine) -> wire::BalanceLine {
     wire::BalanceLine {
         timestamp: line.timestamp.get(),
@@ -75,7 +76,7 @@ pub fn balance_message(line: &BalanceLine) -> wire::BalanceLine {
     }
 }
 
-/// A balance line's message, read.
+/// Decodes a balance line.
 pub fn balance_line(message: &wire::BalanceLine) -> BalanceLine {
     BalanceLine {
         timestamp: Timestamp::new(message.timestamp),
@@ -88,7 +89,7 @@ pub fn balance_line(message: &wire::BalanceLine) -> BalanceLine {
     }
 }
 
-/// An open pending transfer as its message.
+/// Encodes an open pending transfer.
 pub fn pending_message(pending: &OpenPending) -> wire::OpenPending {
     wire::OpenPending {
         id: halves(pending.id.get()),
@@ -97,7 +98,7 @@ pub fn pending_message(pending: &OpenPending) -> wire::OpenPending {
     }
 }
 
-/// An open pending transfer's message, read.
+/// Decodes an open pending transfer.
 pub fn open_pending(message: &wire::OpenPending) -> OpenPending {
     OpenPending {
         id: TransferId::new(wide(message.id)),
@@ -106,7 +107,7 @@ pub fn open_pending(message: &wire::OpenPending) -> OpenPending {
     }
 }
 
-/// A position as its message.
+/// Encodes a position.
 pub fn position_message(position: &Position) -> wire::Position {
     wire::Position {
         account: Some(account_message(&position.account)),
@@ -115,29 +116,29 @@ pub fn position_message(position: &Position) -> wire::Position {
     }
 }
 
-/// A position's message, read; `None` where there is no such account.
+/// Decodes a position. Returns `None` if the account does not exist.
 pub fn position(message: &wire::Position) -> Result<Option<Position>, String> {
     let Some(found) = &message.account else { return Ok(None) };
     let pendings = message.pendings.iter().map(open_pending).collect();
     Ok(Some(Position { account: account(found)?, limit: Amount::new(wide(message.limit)), pendings }))
 }
 
-/// A change of a limit, its message as its record.
+/// Decodes a limit change.
 pub fn limit_change(message: &wire::LimitChange) -> LimitChange {
     LimitChange::from_wire(message).unwrap_or_default()
 }
 
-/// Accounts as packed bytes.
+/// Packs accounts into bytes.
 pub fn pack_accounts(accounts: &[Account]) -> Bytes {
     Bytes::copy_from_slice(accounts.as_bytes())
 }
 
-/// Transfers as packed bytes.
+/// Packs transfers into bytes.
 pub fn pack_transfers(transfers: &[Transfer]) -> Bytes {
     Bytes::copy_from_slice(transfers.as_bytes())
 }
 
-/// Packed accounts, read; `None` where the bytes are no whole number of records.
+/// Unpacks accounts. Returns `None` if the length is not a multiple of the record size.
 pub fn unpack_accounts(bytes: &[u8]) -> Option<Vec<Account>> {
     if !bytes.len().is_multiple_of(RECORD_BYTES) {
         return None;
@@ -145,7 +146,7 @@ pub fn unpack_accounts(bytes: &[u8]) -> Option<Vec<Account>> {
     bytes.chunks_exact(RECORD_BYTES).map(|record| Account::read_from_bytes(record).ok()).collect()
 }
 
-/// Packed transfers, read; `None` where the bytes are no whole number of records.
+/// Unpacks transfers. Returns `None` if the length is not a multiple of the record size.
 pub fn unpack_transfers(bytes: &[u8]) -> Option<Vec<Transfer>> {
     if !bytes.len().is_multiple_of(RECORD_BYTES) {
         return None;
@@ -153,23 +154,23 @@ pub fn unpack_transfers(bytes: &[u8]) -> Option<Vec<Transfer>> {
     bytes.chunks_exact(RECORD_BYTES).map(|record| Transfer::read_from_bytes(record).ok()).collect()
 }
 
-/// One result, as it is packed: when, and the status's number.
+/// A result in packed form: a timestamp and a status number.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PackedResult {
-    /// The event's stamp, or the first one's for `exists`.
+    /// The event's timestamp or, for `exists`, that of the original event.
     pub timestamp: Timestamp,
-    /// The status's number.
+    /// The status number.
     pub status: u16,
 }
 
-/// Adds a result to packed ones.
+/// Appends a packed result to a buffer.
 pub fn pack_result(buffer: &mut BytesMut, result: PackedResult) {
     buffer.put_u64_le(result.timestamp.get());
     buffer.put_u16_le(result.status);
     buffer.put_bytes(0, RESULT_BYTES - 10);
 }
 
-/// Packed results, read; `None` where the bytes are no whole number of results.
+/// Unpacks results. Returns `None` if the length is not a multiple of the result size.
 pub fn unpack_results(bytes: &[u8]) -> Option<Vec<PackedResult>> {
     if !bytes.len().is_multiple_of(RESULT_BYTES) {
         return None;
@@ -183,13 +184,13 @@ pub fn unpack_results(bytes: &[u8]) -> Option<Vec<PackedResult>> {
     bytes.chunks_exact(RESULT_BYTES).map(result).collect()
 }
 
-/// Packed results of accounts as messages.
+/// Converts packed account results to a message.
 pub fn account_results(results: &[PackedResult]) -> wire::Results {
     let name = |status| CreateAccountStatus::from_number(status).map(CreateAccountStatus::name);
     wire::Results { results: results.iter().map(|result| result_message(*result, name)).collect() }
 }
 
-/// Packed results of transfers as messages.
+/// Converts packed transfer results to a message.
 pub fn transfer_results(results: &[PackedResult]) -> wire::Results {
     let name = |status| CreateTransferStatus::from_number(status).map(CreateTransferStatus::name);
     wire::Results { results: results.iter().map(|result| result_message(*result, name)).collect() }

@@ -1,7 +1,7 @@
-//! The book's replies as bytes, and back: what a shard answers to a command of its log.
+//! Encodes and decodes the book's replies, which a shard returns for the commands in its log.
 //!
-//! Accounts and transfers answer in packed results of 16 bytes; everything else in the protocol's own messages,
-//! which the gateway hands on as they are.
+//! Account and transfer results are packed into 16 bytes each. All other replies use the protocol's messages,
+//! which the gateway forwards unchanged.
 
 use crate::mapping::MessageField as _;
 use crate::records::{self, PackedResult, RESULT_BYTES};
@@ -18,12 +18,12 @@ use fen_book::{
 };
 use prost::Message;
 
-/// What stands before each of the results in a list of them: field 1, of a length that follows.
+/// The protobuf tag before each result in a list: field 1, length-delimited.
 const RESULTS_TAG: u8 = 1 << 3 | 2;
-/// What a result mostly takes, its tag and length counted in.
+/// The typical encoded size of a result, including its tag and length.
 const WIRE_RESULT_BYTES: usize = 24;
 
-/// A reply's bytes.
+/// Encodes a reply.
 pub fn pack(reply: &Reply) -> Bytes {
     match reply {
         Reply::Accounts(outcomes) => packed(outcomes, CreateAccountStatus::number),
@@ -44,7 +44,7 @@ pub fn pack(reply: &Reply) -> Bytes {
         Reply::Agreements(outcomes) => {
             results(outcomes, |status: &AgreementStatus| (status.number(), status.name()))
         }
-        // The registry of files is asked of an embedded ledger only: no request over the wire has this answer.
+        // Only an embedded ledger handles file registry commands, so no network request has this reply.
         Reply::Batch(_) | Reply::Done => Bytes::new(),
     }
 }
@@ -62,8 +62,9 @@ fn packed<S: Copy>(outcomes: &[Outcome<S>], number: impl Fn(S) -> u16) -> Bytes 
     packed.freeze()
 }
 
-/// Outcomes as [`wire::Results`], which a [`wire::LoanReply`] to orders is too. Each is written as it is made: a list of
-/// them first, each with a name of its own, would be most of the work.
+/// Encodes outcomes as [`wire::Results`], which is also a valid [`wire::LoanReply`] to loan commands. Each
+/// result is encoded directly, because building a list with an allocated name per result would dominate the
+/// cost.
 fn results<S>(outcomes: &[Outcome<S>], describe_status: impl Fn(&S) -> (u16, &'static str)) -> Bytes {
     let mut bytes = BytesMut::with_capacity(outcomes.len() * WIRE_RESULT_BYTES);
     let mut entry = wire::Result::default();
@@ -93,12 +94,12 @@ fn receipt_message(receipt: &Receipt) -> wire::Receipt {
     }
 }
 
-/// Balances as their message.
+/// Converts balances to their wire message.
 pub fn balances_message(balances: &Balances) -> wire::Balances {
     balances.to_wire()
 }
 
-/// Balances from their message.
+/// Converts a wire message to balances.
 pub fn balances(message: wire::Balances) -> Balances {
     Balances::from_wire(&message).unwrap_or_default()
 }
@@ -126,7 +127,7 @@ fn chain_message(chain_outcome: &ChainOutcome) -> wire::ChainResult {
 
 fn loans(reply: &LoanReply) -> Bytes {
     match reply {
-        // A product's refusals have names, no numbers.
+        // Product rejections have names but no numbers.
         LoanReply::Product(outcome) => {
             let name = outcome.status.name();
             let number = u16::from(name != "created");
@@ -159,13 +160,13 @@ fn outcome<S>(timestamp: u64, number: u32, from_number: impl Fn(u16) -> Option<S
     Some(Outcome { timestamp: Timestamp::new(timestamp), status: status(number, from_number)? })
 }
 
-/// A receipt's message, read; `None` where this release does not know its status.
+/// Decodes a receipt. Returns `None` if this release does not know its status.
 pub fn receipt(message: &wire::Receipt) -> Option<Receipt> {
     let outcome = outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
     Some(Receipt { outcome, debit: message.debit.map(balances), credit: message.credit.map(balances) })
 }
 
-/// An opening's message, read; `None` where this release does not know its statuses.
+/// Decodes the result of an account opening. Returns `None` if this release does not know its statuses.
 pub fn opening(message: &wire::Opening) -> Option<Outcome<OpeningStatus>> {
     let account = status(message.status, CreateAccountStatus::from_number)?;
     let transfer = match message.transfer_status {
@@ -176,13 +177,13 @@ pub fn opening(message: &wire::Opening) -> Option<Outcome<OpeningStatus>> {
     Some(Outcome { timestamp: Timestamp::new(message.timestamp), status })
 }
 
-/// A change of a limit's result, read; `None` where this release does not know its status.
+/// Decodes the result of a limit change. Returns `None` if this release does not know its status.
 pub fn limit(message: &wire::Result) -> Option<Outcome<SetLimitStatus>> {
     outcome(message.timestamp, message.status, SetLimitStatus::from_number)
 }
 
-/// The reply to a loan command, read; `None` where it is one to something else, or has a status that this release
-/// does not know.
+/// Decodes the reply to a loan command. Returns `None` if it does not match the command or has a status that
+/// this release does not know.
 pub fn loan_reply(command: &LoanCommand, reply: &wire::LoanReply) -> Option<LoanReply> {
     match command {
         LoanCommand::PutProduct(_) => reply.results.first().and_then(product).map(LoanReply::Product),
@@ -194,18 +195,18 @@ pub fn loan_reply(command: &LoanCommand, reply: &wire::LoanReply) -> Option<Loan
     }
 }
 
-/// A loan event's result, read; `None` where this release does not know its status.
+/// Decodes the result of a loan event. Returns `None` if this release does not know its status.
 fn loan(message: &wire::Result) -> Option<Outcome<LoanStatus>> {
     outcome(message.timestamp, message.status, LoanStatus::from_number)
 }
 
-/// A product's result, read: these statuses are sent by name.
+/// Decodes the result of a product command. These statuses are sent by name.
 fn product(message: &wire::Result) -> Option<Outcome<ProductStatus>> {
     let status = ProductStatus::from_name(&message.name)?;
     Some(Outcome { timestamp: Timestamp::new(message.timestamp), status })
 }
 
-/// A step of day-end, read.
+/// Decodes the result of a day-end step.
 fn day_end(message: &wire::DayEnd) -> Option<DayEndReply> {
     Some(DayEndReply {
         outcome: loan(message.result.as_ref()?)?,
@@ -215,12 +216,13 @@ fn day_end(message: &wire::DayEnd) -> Option<DayEndReply> {
     })
 }
 
-/// The result of a deposit product or order, read; `None` where this release does not know its status.
+/// Decodes the result of a deposit product or deposit command. Returns `None` if this release does not know
+/// its status.
 pub fn deposit(message: &wire::Result) -> Option<Outcome<AgreementStatus>> {
     outcome(message.timestamp, message.status, AgreementStatus::from_number)
 }
 
-/// A chain's result, read; `None` where this release does not know its status.
+/// Decodes the result of a chain. Returns `None` if this release does not know its status.
 pub fn chain(message: &wire::ChainResult) -> Option<ChainOutcome> {
     let outcome = outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
     Some(ChainOutcome { outcome, members: message.members })

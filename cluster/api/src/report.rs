@@ -1,6 +1,7 @@
-//! What nodes tell each other for the console: how they stand, how the last hour was, what happened.
+//! Reports that nodes exchange for the console: current status, the last hour's metrics, and events.
 //!
-//! It goes between nodes alone, and is no part of the protocol that clients speak; a node that does not know it is told without.
+//! These messages are internal to the cluster and not part of the client protocol. A node that does not
+//! support them is shown without a report.
 
 #[allow(deprecated, reason = "programs written for release 0.2.0 know it by this name")]
 pub use crate::deprecated::Told;
@@ -9,85 +10,85 @@ use crate::cluster_status::ClusterStatus;
 use crate::wire;
 use prost::Message;
 
-/// How a node is, and was.
+/// A node's current status and recent history.
 #[derive(Clone, PartialEq, Message)]
 pub struct NodeReport {
-    /// How it and its groups stand.
+    /// The status of the node and its groups.
     #[prost(message, optional, tag = "1")]
     pub status: Option<wire::StatusReply>,
-    /// How its machine is, and which groups can commit.
+    /// The host's health, and which groups can commit.
     #[prost(message, optional, tag = "2")]
     pub health: Option<wire::HealthReply>,
-    /// The last hour, oldest first.
+    /// Samples of the last hour, oldest first.
     #[prost(message, repeated, tag = "3")]
     pub samples: Vec<Sample>,
-    /// What happened since it started, oldest first.
+    /// Events since the node started, oldest first.
     #[prost(message, repeated, tag = "4")]
     pub events: Vec<Event>,
 }
 
-/// Some seconds of a node.
+/// A node's metrics over an interval of a few seconds.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub struct Sample {
-    /// When they ended, in milliseconds since 1970.
+    /// The end of the interval, in milliseconds since the Unix epoch.
     #[prost(uint64, tag = "1")]
     pub at_ms: u64,
-    /// How long they were.
+    /// The length of the interval.
     #[prost(uint64, tag = "2")]
     pub lasts_ms: u64,
-    /// Transfers that shards which this node leads have booked.
+    /// Transfers posted by the shards that this node leads.
     #[prost(uint64, tag = "3")]
     pub transfers: u64,
-    /// Of a hundred payments that clients asked this node for, 99 were answered within this; 0 where there were none.
+    /// The 99th-percentile latency of client payments sent to this node; 0 if there were none.
     #[prost(uint64, tag = "4")]
     pub latency_p99_us: u64,
     /// Log entries that this node has applied.
     #[prost(uint64, tag = "5")]
     pub entries: u64,
-    /// What the member that is farthest behind lacks, of the groups that this node leads.
+    /// The largest replica lag among the groups that this node leads.
     #[prost(uint64, tag = "6")]
     pub lag_entries: u64,
-    /// What the process holds.
+    /// The process's memory usage.
     #[prost(uint64, tag = "7")]
     pub memory_bytes: u64,
-    /// Free on its disk.
+    /// Free disk space.
     #[prost(uint64, tag = "8")]
     pub disk_free_bytes: u64,
-    /// Processor time that the process has taken.
+    /// CPU time used by the process.
     #[prost(uint64, tag = "9")]
     pub processor_ms: u64,
 }
 
-/// Something that happened.
+/// A notable event on a node.
 #[derive(Clone, PartialEq, Eq, Hash, Message)]
 pub struct Event {
-    /// When, in milliseconds since 1970.
+    /// The event's time, in milliseconds since the Unix epoch.
     #[prost(uint64, tag = "1")]
     pub at_ms: u64,
-    /// What kind of thing it is.
+    /// The event's kind.
     #[prost(enumeration = "EventKind", tag = "2")]
     pub kind: i32,
-    /// In words.
+    /// A human-readable description.
     #[prost(string, tag = "3")]
     pub text: String,
 }
 
-/// What kind of thing happened.
+/// The kind of an event.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, prost::Enumeration)]
 #[repr(i32)]
 pub enum EventKind {
-    /// A group has another leader, or none.
+    /// A group's leader changed or was lost.
     Leader = 0,
-    /// A node is gone, or back.
+    /// A node became unreachable or reachable again.
     Peer = 1,
-    /// Somebody was not let in, or may not do what they asked for.
+    /// A caller failed authentication or authorisation.
     Refusal = 2,
-    /// An operator has changed something.
+    /// An operator made a change.
     Order = 3,
 }
 
 impl EventKind {
-    /// In one word.
+    /// Returns the kind's one-word name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Leader => "leader",
@@ -98,11 +99,11 @@ impl EventKind {
     }
 }
 
-/// What the console knows of a whole cluster.
+/// The console's view of the whole cluster.
 #[derive(Clone, Default, PartialEq, Debug)]
 pub struct ClusterReport {
-    /// All put together.
+    /// The combined cluster status.
     pub standing: ClusterStatus,
-    /// Each node's own report, by its id, where its release makes one.
+    /// Each node's own report, by node id, if its release provides one.
     pub reports: Vec<(u64, NodeReport)>,
 }

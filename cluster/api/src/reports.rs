@@ -1,7 +1,6 @@
-//! Reports on the wire: the general ledger, the portfolio, how far day-end is; as messages and back, and the client's
-//! calls.
+//! Wire conversions and client calls for reports: the general ledger, the portfolio and the day-end status.
 //!
-//! **Invariants.** What several shards have made is joined here, by [`include_portfolio`] and
+//! **Invariants.** Results from several shards are merged here, by [`include_portfolio`] and
 //! [`include_day_end`]: a product, a month, a day stands once.
 
 use crate::client::{Client, call};
@@ -16,9 +15,9 @@ use fen_ledger::reports::{DayEndStatus, Portfolio, ProductPortfolio, Slice, Tria
 use std::collections::BTreeMap;
 
 message_mappings! {
-    /// A line of the general ledger from its message.
+    /// Converts a message to a general ledger line.
     pub read_line,
-    /// A line of the general ledger as its message.
+    /// Converts a general ledger line to its message.
     line_message: TrialBalanceLine as GeneralLedgerLine {
         ledger, code, role, accounts, debits, credits, debit_balances, credit_balances,
     };
@@ -34,7 +33,7 @@ message_mappings! {
     Portfolio as Portfolio { as_of, products };
 }
 
-/// A line of the general ledger from its message; `None` where it cannot be one.
+/// Converts a message to a general ledger line, or returns `None` if it is invalid.
 pub fn line(message: &wire::GeneralLedgerLine) -> Option<TrialBalanceLine> {
     read_line(message).ok()
 }
@@ -44,7 +43,7 @@ impl MessageField<Option<String>> for Option<&'static str> {
         self.map(str::to_owned)
     }
 
-    /// A newer release's role is no reason to tell nothing.
+    /// An unknown role from a newer release is ignored rather than failing the report.
     fn from_wire(message: &Option<String>) -> Result<Self, String> {
         let find_role = |name: &str| Role::ALL.iter().map(|role| role.name()).find(|find_role| *find_role == name);
         Ok(message.as_deref().and_then(find_role))
@@ -87,17 +86,17 @@ impl MessageField<Vec<wire::Vintage>> for BTreeMap<(i32, u32), Vintage> {
     }
 }
 
-/// A portfolio as its message.
+/// Converts a portfolio to its message.
 pub fn portfolio_message(portfolio: &Portfolio) -> wire::Portfolio {
     portfolio.to_wire()
 }
 
-/// A portfolio from its message; `None` where it cannot be one.
+/// Converts a message to a portfolio, or returns `None` if it is invalid.
 pub fn portfolio(message: &wire::Portfolio) -> Option<Portfolio> {
     Portfolio::from_wire(message).ok()
 }
 
-/// How far day-end is, as its message.
+/// Converts a day-end status to its message.
 pub fn day_end_message(status: &DayEndStatus) -> wire::DayEndStatus {
     wire::DayEndStatus {
         business_date: status.business_date.map(BusinessDate::get),
@@ -106,7 +105,7 @@ pub fn day_end_message(status: &DayEndStatus) -> wire::DayEndStatus {
     }
 }
 
-/// How far day-end is, from its message.
+/// Converts a message to a day-end status.
 pub fn day_end(message: &wire::DayEndStatus) -> DayEndStatus {
     let at = Timestamp::new(message.last_closed_at);
     DayEndStatus {
@@ -115,7 +114,8 @@ pub fn day_end(message: &wire::DayEndStatus) -> DayEndStatus {
     }
 }
 
-/// Joins how far two shards are: as far as the one that is behind; a day is closed when the last one has closed it.
+/// Merges the day-end status of two shards, taking the one that is behind. A day is closed once the last
+/// shard has closed it.
 pub fn include_day_end(sum: &mut DayEndStatus, part: &DayEndStatus) {
     sum.business_date = sum.business_date.min(part.business_date);
     sum.last_closed = match (sum.last_closed, part.last_closed) {
@@ -124,7 +124,7 @@ pub fn include_day_end(sum: &mut DayEndStatus, part: &DayEndStatus) {
     };
 }
 
-/// Joins the loan books of two shards. A borrower's loans are all on one shard.
+/// Merges the portfolios of two shards. All loans of a borrower are on one shard.
 pub fn include_portfolio(sum: &mut Portfolio, part: Portfolio) {
     sum.as_of = sum.as_of.min(part.as_of);
     for product in part.products {
@@ -186,7 +186,7 @@ fn merge_product(sum: &mut ProductPortfolio, part: &ProductPortfolio) {
 }
 
 impl Client {
-    /// The sums of accounts by ledger and code: now, or at the end of a business date.
+    /// Returns account totals by ledger and code, either current or as of the end of a business date.
     pub async fn general_ledger(
         &self,
         as_of: Option<BusinessDate>,
@@ -197,13 +197,13 @@ impl Client {
         lines.ok_or(ClientError::Garbled("a sum that is no number"))
     }
 
-    /// The loan book.
+    /// Returns the loan portfolio.
     pub async fn portfolio(&self) -> Result<Portfolio, ClientError> {
         portfolio(&call!(self.call, ledger.get_portfolio(wire::PortfolioRequest {})).await?)
             .ok_or(ClientError::Garbled("a portfolio of another release"))
     }
 
-    /// How far day-end is.
+    /// Returns the day-end status.
     pub async fn day_end_status(&self) -> Result<DayEndStatus, ClientError> {
         let request =
             |channel| async move { ledger(channel).get_day_end_status(wire::DayEndStatusRequest {}).await };

@@ -1,4 +1,4 @@
-//! Searches and turnover on the wire: what is asked for and what is told, as messages and back, and the client's calls.
+//! Wire conversions and client calls for searches and turnover.
 
 use crate::client::{Client, call};
 use crate::error::ClientError;
@@ -43,11 +43,11 @@ impl<T: MessageField<Option<wire::Uint128>> + PartialOrd + Copy> MessageField<Op
     }
 }
 
-/// A number of up to 64 bits that a search may have a range of.
+/// An integer of up to 64 bits that a search can filter by range.
 trait RangeNumber: PartialOrd + Copy {
     const HIGHEST: Self;
 
-    /// Nothing where it is beyond the highest.
+    /// Converts from `u64`, or returns `None` if the value exceeds the maximum.
     fn from_u64(to_u64: u64) -> Option<Self>;
 
     fn to_u64(self) -> u64;
@@ -84,7 +84,7 @@ impl<T: RangeNumber> MessageField<Option<wire::Range>> for Bounds<T> {
         Some(wire::Range { min: min.to_u64(), max: max.to_u64() })
     }
 
-    /// The upper end is cut to what the field can have. A lower end beyond that is a range without a value.
+    /// Clamps the upper bound to the field's maximum. A lower bound above the maximum gives an empty range.
     fn from_wire(message: &Option<wire::Range>) -> Result<Self, String> {
         let Some(wire::Range { min, max }) = message else { return Ok(Self::default()) };
         let bounds = T::from_u64(*min).map(|min| (min, T::from_u64(*max).unwrap_or(T::HIGHEST)));
@@ -101,7 +101,7 @@ fn limit(limit: u32) -> u32 {
     if limit == 0 { FOUND_MAX } else { limit.min(FOUND_MAX) }
 }
 
-/// A search for transfers and its period, as the message; the bounds of its stamps are the period's.
+/// Converts a transfer search and its period to a message. The period supplies the timestamp bounds.
 pub fn transfer_search_message(
     search: &TransferSearch,
     period: &Period,
@@ -116,14 +116,14 @@ pub fn transfer_search_message(
     }
 }
 
-/// A search for transfers from its message; its period is apart.
+/// Converts a message to a transfer search and, separately, its period.
 pub fn transfer_search(message: &wire::TransferSearch) -> Result<(TransferSearch, Period), String> {
     let (direction, limit) = (direction(message.newest_first), limit(message.limit));
     let search = TransferSearch { direction, limit, ..TransferSearch::from_wire(message)? };
     Ok((search, period(message.period.as_ref())))
 }
 
-/// A search for accounts and its period, as the message.
+/// Converts an account search and its period to a message.
 pub fn account_search_message(search: &AccountSearch, period: &Period, after: &str) -> wire::AccountSearch {
     wire::AccountSearch {
         period: period_message(period),
@@ -134,14 +134,14 @@ pub fn account_search_message(search: &AccountSearch, period: &Period, after: &s
     }
 }
 
-/// A search for accounts from its message; its period is apart.
+/// Converts a message to an account search and, separately, its period.
 pub fn account_search(message: &wire::AccountSearch) -> Result<(AccountSearch, Period), String> {
     let (direction, limit) = (direction(message.newest_first), limit(message.limit));
     let search = AccountSearch { direction, limit, ..AccountSearch::from_wire(message)? };
     Ok((search, period(message.period.as_ref())))
 }
 
-/// What turnover is asked for, as its message.
+/// Converts a turnover request to its message.
 pub fn turnover_message(request: &TurnoverQuery) -> wire::TurnoverRequest {
     wire::TurnoverRequest {
         account_id: request.account_id.to_wire(),
@@ -152,7 +152,7 @@ pub fn turnover_message(request: &TurnoverQuery) -> wire::TurnoverRequest {
     }
 }
 
-/// What turnover is asked for.
+/// Converts a message to a turnover request.
 pub fn read_turnover_request(message: &wire::TurnoverRequest) -> Result<TurnoverQuery, String> {
     Ok(TurnoverQuery {
         account_id: field("account_id", &message.account_id)?,
@@ -163,12 +163,12 @@ pub fn read_turnover_request(message: &wire::TurnoverRequest) -> Result<Turnover
     })
 }
 
-/// Turnover as its message.
+/// Converts turnover results to their message.
 pub fn turnovers_message(found: &Turnovers) -> wire::Turnovers {
     found.to_wire()
 }
 
-/// Turnover from its message; `None` where it cannot be one.
+/// Converts a message to turnover results, or returns `None` if it is invalid.
 pub fn turnovers(message: &wire::Turnovers) -> Option<Turnovers> {
     Turnovers::from_wire(message).ok()
 }
@@ -178,8 +178,8 @@ fn next(next: String) -> Option<String> {
 }
 
 impl Client {
-    /// A page of the transfers that a search finds, and where the next one begins. `after` is what the page before
-    /// told, and empty for the first one.
+    /// Returns a page of matching transfers and the cursor of the next page. `after` is the cursor from the
+    /// previous page, or empty for the first.
     pub async fn search_transfers(
         &self,
         search: &TransferSearch,
@@ -194,7 +194,7 @@ impl Client {
         Ok((FoundTransfers { transfers, faults: errors }, next(found.next)))
     }
 
-    /// The same of accounts.
+    /// Returns a page of matching accounts and the cursor of the next page.
     pub async fn search_accounts(
         &self,
         search: &AccountSearch,
@@ -208,7 +208,7 @@ impl Client {
         Ok((accounts, next(found.next)))
     }
 
-    /// Sums and counts of all shards, by ledger and code.
+    /// Returns totals and counts over all shards, by ledger and code.
     pub async fn turnover(&self, request: &TurnoverQuery) -> Result<Turnovers, ClientError> {
         let message = turnover_message(request);
         turnovers(&call!(self.call, history.get_turnover(message)).await?)

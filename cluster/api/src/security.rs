@@ -1,25 +1,25 @@
-//! What a client shows and whom it trusts.
+//! A client's TLS identity and trusted CA.
 
 use std::path::Path;
 
-/// Certificates, in PEM.
+/// A client's TLS certificates and key, in PEM format.
 #[derive(Clone, Debug)]
 pub struct ClientSecurity {
-    /// The cluster's authority.
+    /// The cluster's CA certificate.
     pub authority: String,
     /// The client's own certificate.
     pub certificate: String,
-    /// And its key.
+    /// The client's private key.
     pub key: String,
-    /// The name in the nodes' certificates under which clients reach them.
+    /// The server name that the nodes' certificates must contain.
     pub server_name: String,
 }
 
 impl ClientSecurity {
-    /// From a folder with `authority.pem`, `client.pem` and `client.key`.
+    /// Loads `authority.pem`, `client.pem` and `client.key` from a directory.
     ///
     /// # Errors
-    /// The file that cannot be read, and why.
+    /// Returns an error naming the file that cannot be read and the cause.
     pub fn in_folder(directory: &Path, server_name: &str) -> Result<Self, String> {
         let read_file = |name: &str| {
             let path = directory.join(name);

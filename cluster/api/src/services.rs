@@ -1,4 +1,4 @@
-//! The gRPC services of a node, each by the way to it.
+//! Constructors for the clients of a node's gRPC services.
 
 use crate::MESSAGE_BYTES_MAX;
 use crate::token::AuthChannel;

@@ -1,11 +1,12 @@
-//! The client's calls where there are two sites.
+//! Client calls for two-site deployments.
 
 use crate::client::ClientFuture;
 use crate::services::cluster;
 use crate::{Client, ClientError, MESSAGE_BYTES_MAX, wire};
 
 impl Client {
-    /// The standby site of this name takes over. Where grants are in force, it is refused until a second person asks for the same.
+    /// Promotes the standby site with this name. If grants are enforced, the call is rejected until a second
+    /// user requests the same promotion.
     pub fn promote(&self, site: &str) -> ClientFuture<'_, ()> {
         self.send_promote(wire::PromoteRequest { site: site.to_owned(), accept_data_loss: false })
     }
@@ -25,7 +26,8 @@ impl Client {
         })
     }
 
-    /// The cluster with this id serves nobody any more, for a site takes its place under this term, as far as they are known.
+    /// Fences the cluster with this id so that it stops serving clients. `site` and `term` identify the site
+    /// that replaces it, if known.
     pub fn fence(&self, id: &str, site: &str, term: u64) -> ClientFuture<'_, ()> {
         let message = wire::FenceRequest { cluster: id.to_owned(), site: site.to_owned(), term };
         Box::pin(async move {
@@ -37,7 +39,7 @@ impl Client {
         })
     }
 
-    /// What a cluster that was shut out has done behind this position of its feed: a page.
+    /// Returns a page of what a fenced cluster committed after this feed position.
     pub async fn lost(&self, from: &str) -> Result<wire::LostReply, ClientError> {
         let request = |channel| {
             let message = wire::LostRequest { from: from.to_owned() };

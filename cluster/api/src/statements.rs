@@ -1,4 +1,4 @@
-//! Statements on the wire: what is asked for and what is told, as messages and back, and the client's calls.
+//! Wire conversions and client calls for statements.
 
 use crate::client::{Client, call, id_message};
 use crate::error::ClientError;
@@ -13,7 +13,7 @@ message_mappings! {
     StatementLine as StatementLine { transfer, booked_on, value_on, balances } and { number: record }, ..wire::StatementLine::default();
 }
 
-/// A period as its message.
+/// Converts a period to its message.
 pub fn period_message(period: &Period) -> Option<wire::Period> {
     use wire::period::Of;
     let days = |first: BusinessDate, last: BusinessDate| wire::Days { first: first.get(), last: last.get() };
@@ -26,7 +26,7 @@ pub fn period_message(period: &Period) -> Option<wire::Period> {
     Some(wire::Period { of: Some(kind) })
 }
 
-/// A period from its message.
+/// Converts a message to a period.
 pub fn period(message: Option<&wire::Period>) -> Period {
     use wire::period::Of;
     let days = |days: &wire::Days| (BusinessDate::new(days.first), BusinessDate::new(days.last));
@@ -50,12 +50,13 @@ fn direction(newest_first: bool) -> Direction {
     if newest_first { Direction::NewestFirst } else { Direction::OldestFirst }
 }
 
-/// The lines that a message asks for.
+/// Returns the number of lines to fetch for a requested limit.
 fn line_limit(limit: u32) -> u32 {
     if limit == 0 { LINES_MAX } else { limit.min(LINES_MAX) }
 }
 
-/// What is asked of one shard; the cursor is read by the gateway, which knows of how many shards it tells.
+/// Converts a message to the request for one shard. The cursor is parsed by the gateway, which knows how many
+/// shards it covers.
 pub fn read_statement_request(message: &wire::StatementRequest) -> StatementQuery {
     StatementQuery {
         account_id: AccountId::new(records::wide(message.account_id)),
@@ -66,7 +67,7 @@ pub fn read_statement_request(message: &wire::StatementRequest) -> StatementQuer
     }
 }
 
-/// What is asked, as its message.
+/// Converts a statement request to its message.
 pub fn statement_request(request: &StatementQuery, after: &str) -> wire::StatementRequest {
     wire::StatementRequest {
         account_id: records::halves(request.account_id.get()),
@@ -77,7 +78,7 @@ pub fn statement_request(request: &StatementQuery, after: &str) -> wire::Stateme
     }
 }
 
-/// A shard's page as its message.
+/// Converts one shard's statement page to its message.
 pub fn statement_message(shard: u32, statement: &Statement) -> wire::Statement {
     let line = |line: &StatementLine| wire::StatementLine { shard, ..line.to_wire() };
     wire::Statement {
@@ -90,12 +91,13 @@ pub fn statement_message(shard: u32, statement: &Statement) -> wire::Statement {
     }
 }
 
-/// A line from its message.
+/// Converts a message to a statement line.
 pub fn statement_line(message: &wire::StatementLine) -> Result<StatementLine, String> {
     StatementLine::from_wire(message)
 }
 
-/// A page from its message, and where the next one begins; `None` where there is no such account.
+/// Converts a message to a statement page and the cursor of the next page. Returns `None` if the account does
+/// not exist.
 pub fn statement(message: &wire::Statement) -> Result<Option<(Statement, Option<String>)>, String> {
     let Some(account) = &message.account else { return Ok(None) };
     let statement = Statement {
@@ -103,27 +105,27 @@ pub fn statement(message: &wire::Statement) -> Result<Option<(Statement, Option<
         opening: message.opening.map(replies::balances),
         closing: message.closing.map(replies::balances),
         lines: field("lines", &message.lines)?,
-        // The cursor of a cluster may name several shards: it is a text to everybody but the gateway.
+        // A cluster's cursor may cover several shards, so it is opaque text outside the gateway.
         next: None,
         faults: field("faults", &message.faults)?,
     };
     Ok(Some((statement, Some(message.next.clone()).filter(|next| !next.is_empty()))))
 }
 
-/// What is asked of a loan's postings.
+/// Converts a message to the parameters of a loan statement request.
 pub fn read_loan_statement_request(message: &wire::LoanStatementRequest) -> (LoanId, Direction, u32) {
     (records::wide(message.loan_id), direction(message.newest_first), line_limit(message.limit))
 }
 
-/// A loan's postings from their message.
+/// Converts a message to a loan's postings.
 pub fn loan_postings(message: &wire::LoanStatement) -> Result<Vec<Transfer>, String> {
     let record = |posting: &wire::LoanPosting| records::transfer(&posting.transfer.unwrap_or_default());
     message.postings.iter().map(record).collect()
 }
 
 impl Client {
-    /// A page of an account's statement, and where the next one begins; `None` for an unknown account. `after` is
-    /// what the page before told, and empty for the first one.
+    /// Returns a page of an account's statement and the cursor of the next page, or `None` for an unknown
+    /// account. `after` is the cursor from the previous page, or empty for the first.
     pub async fn statement(
         &self,
         request: &StatementQuery,
@@ -134,7 +136,7 @@ impl Client {
             .map_err(|_| ClientError::Garbled("an entry that no book could hold"))
     }
 
-    /// What one loan's events posted.
+    /// Returns the postings made by one loan's events.
     pub async fn loan_postings(
         &self,
         loan: LoanId,

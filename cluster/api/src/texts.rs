@@ -1,4 +1,4 @@
-//! What payers wrote in payment files, kept on every node of a cluster: in pieces, by the file's key.
+//! Payer-supplied text from payment files, stored on every node of a cluster in chunks, by file key.
 
 use crate::batches::batches;
 use crate::client::{Client, call};
@@ -10,16 +10,17 @@ use std::fmt;
 use std::sync::Arc;
 use tokio::runtime::{Handle, Runtime};
 
-/// The longest piece.
+/// Maximum chunk size.
 pub const TEXTS_CHUNK_BYTES_MAX: usize = 256 << 10;
 
 impl Client {
-    /// Has every node keep a piece; tells each that does not, with the reason.
+    /// Stores a chunk on every node. The response lists each node that failed, with the reason.
     pub async fn keep_texts(&self, chunk: &wire::TextsPiece) -> Result<wire::TextsNodes, ClientError> {
         call!(self.call, batches.keep_texts(*chunk)).await
     }
 
-    /// Reads so much of a file's texts from a place on, and how long all of it is; zero where no node has it.
+    /// Reads `length` bytes of a file's texts from `offset`, and returns them with the total size. The size
+    /// is zero if no node has the texts.
     pub async fn read_texts(
         &self,
         key: u128,
@@ -31,7 +32,7 @@ impl Client {
         Ok((chunk.content, chunk.size))
     }
 
-    /// The keys of all files of which there are texts, or of those that pay loans out or repay them.
+    /// Returns the keys of all files with stored texts, or only of those that disburse or repay loans.
     pub async fn list_texts(&self, loans_only: bool) -> Result<Vec<u128>, ClientError> {
         let mut keys = Vec::new();
         loop {
@@ -45,7 +46,7 @@ impl Client {
         }
     }
 
-    /// Has every node erase a file's texts, or where `length` is not zero a part of them.
+    /// Erases a file's texts on every node, or only a range if `length` is not zero.
     pub async fn erase_texts(
         &self,
         key: u128,
@@ -56,10 +57,10 @@ impl Client {
     }
 }
 
-/// The nodes that a client reaches, for threads that wait for their answers.
+/// A blocking adapter for the nodes that a client can reach.
 pub(crate) struct BlockingTextNodes {
     pub(crate) runtime: Handle,
-    /// Kept for as long as something is asked.
+    /// Keeps the runtime alive while requests can be made.
     pub(crate) _owned_runtime: Option<Arc<Runtime>>,
     pub(crate) client: Client,
 }

@@ -1,5 +1,6 @@
-//! Why a node and a client do not agree on their certificates. With TLS 1.3 a client hears only after the handshake what the node thinks of
-//! his, and by then the connection is closed: so a client that got no answer at all asks once more, and listens.
+//! Diagnoses certificate failures between a client and a node. With TLS 1.3, the client learns only after the
+//! handshake that its certificate was rejected, and by then the connection is closed. A client that got no
+//! response at all therefore connects again and reads the alert.
 
 use crate::security::ClientSecurity;
 use std::io;
@@ -15,14 +16,15 @@ use tokio_rustls::rustls::{
     AlertDescription as Alert, CertificateError as Wrong, ClientConfig, Error, RootCertStore,
 };
 
-/// How long the node may take to say what it thinks of the client.
+/// How long to wait for the node to accept or reject the client.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
-/// How HTTP/2 begins.
+/// The HTTP/2 connection preface.
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// How an alert of TLS begins.
+/// The first byte of a TLS alert record.
 const ALERT: u8 = 21;
 
-/// Why a node refuses this client, or the client the node; nothing where neither does, or nobody is there.
+/// Returns why the node rejects this client, or the client rejects the node. Returns `None` if neither does
+/// or the node is unreachable.
 pub(crate) async fn diagnose_tls(address: &str, security: &ClientSecurity) -> Option<String> {
     let (connector, name) = connector(security)?;
     let probe = async {
@@ -36,7 +38,7 @@ pub(crate) async fn diagnose_tls(address: &str, security: &ClientSecurity) -> Op
     tokio::time::timeout(PROBE_TIMEOUT, probe).await.ok()?
 }
 
-/// Whether a node that was called in plaintext wants certificates: then it answers in TLS, with an alert.
+/// Detects a node that requires TLS: it responds to a plaintext call with a TLS alert.
 pub(crate) async fn detect_tls_required(address: &str) -> Option<String> {
     let probe = async {
         let mut stream = TcpStream::connect(address).await.ok()?;

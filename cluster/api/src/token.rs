@@ -1,7 +1,8 @@
-//! Bearer tokens of the bank's own issuer, and the way to a node on which each call bears one.
+//! Bearer tokens from the bank's own issuer, and a channel that attaches one to each call.
 //!
-//! A token lives for minutes, a long import for hours: one in a file is read anew every half minute, so that a program that renews it there
-//! keeps the client going. **Invariant.** No message and no debug output tells a token.
+//! A token lasts minutes, but a long import takes hours. A token file is therefore reread every 30 seconds,
+//! so that another program can renew it while the client runs. **Invariant.** Tokens never appear in messages
+//! or debug output.
 
 use crate::REASON_KEY;
 use crate::security::ClientSecurity;
@@ -15,18 +16,19 @@ use tonic::codegen::Service;
 use tonic::codegen::http::{HeaderValue, Request, Response, header::AUTHORIZATION};
 use tonic::transport::{Channel, Error};
 
-/// The environment's variable that names a token, or the file that has it.
+/// The environment variable that holds a token or the path of a token file.
 pub const TOKEN_VARIABLE: &str = "FEN_TOKEN";
 
 const RELOAD_INTERVAL: Duration = Duration::from_secs(30);
 
-/// A bearer token of the bank's own issuer. One in a file is read anew every half minute, and none is ever printed. Cheap to clone.
+/// A bearer token from the bank's own issuer. A token file is reread every 30 seconds, and tokens are never
+/// printed. Cheap to clone.
 #[derive(Clone)]
 pub struct Token(Arc<Mutex<TokenState>>);
 
 struct TokenState {
     header: HeaderValue,
-    /// The file that has it, and when it was read.
+    /// The token file, and when it was last read.
     file: Option<(PathBuf, Instant)>,
 }
 
@@ -36,7 +38,7 @@ impl fmt::Debug for Token {
     }
 }
 
-/// A JSON Web Token has three parts.
+/// Returns whether the text has the three parts of a JSON Web Token.
 fn is_token(text: &str) -> bool {
     let is_part = |part: &str| {
         !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_=".contains(&byte))
@@ -58,28 +60,29 @@ fn read(file: &Path) -> Result<HeaderValue, String> {
 }
 
 impl Token {
-    /// This one.
+    /// Creates a token from its text.
     ///
     /// # Errors
-    /// The text is none.
+    /// Returns an error if the text is not a token.
     pub fn new(text: &str) -> Result<Self, String> {
         let header = header(text).ok_or("this is no token, which is three parts with dots between")?;
         Ok(Self(Arc::new(Mutex::new(TokenState { header, file: None }))))
     }
 
-    /// The one in a file, now and whenever it is renewed.
+    /// Loads a token from a file, and picks up renewals.
     ///
     /// # Errors
-    /// The file cannot be read, or holds none.
+    /// Returns an error if the file cannot be read or does not contain a token.
     pub fn in_file(file: &Path) -> Result<Self, String> {
         let state = TokenState { header: read(file)?, file: Some((file.to_owned(), Instant::now())) };
         Ok(Self(Arc::new(Mutex::new(state))))
     }
 
-    /// The one that [`TOKEN_VARIABLE`] holds, or whose file it names; none where it is not set.
+    /// Loads the token in [`TOKEN_VARIABLE`], or from the file that it names. Returns `None` if the variable
+    /// is not set.
     ///
     /// # Errors
-    /// It is neither.
+    /// Returns an error if the value is neither a token nor a token file.
     pub fn from_environment() -> Result<Option<Self>, String> {
         let Some(value) = std::env::var_os(TOKEN_VARIABLE).filter(|value| !value.is_empty()) else {
             return Ok(None);
@@ -97,7 +100,7 @@ impl Token {
             if read_at.elapsed() < RELOAD_INTERVAL {
                 state.file = Some((file, read_at));
             } else {
-                // While it is being written, the one before serves.
+                // Keep the previous token if the file is being rewritten.
                 state.header = read(&file).unwrap_or_else(|_| state.header.clone());
                 state.file = Some((file, Instant::now()));
             }
@@ -107,10 +110,11 @@ impl Token {
 }
 
 impl ClientSecurity {
-    /// From a folder with `authority.pem`, for who shows a token; the client's own files are taken where they are there.
+    /// Loads `authority.pem` from a directory, for a client that authenticates with a token. The client's
+    /// certificate and key are also loaded if present.
     ///
     /// # Errors
-    /// As [`ClientSecurity::in_folder`].
+    /// See [`ClientSecurity::in_folder`].
     pub fn for_token(directory: &Path, server_name: &str) -> Result<Self, String> {
         if directory.join("client.pem").exists() {
             return Self::in_folder(directory, server_name);
@@ -127,7 +131,7 @@ impl ClientSecurity {
     }
 }
 
-/// A connection on which each call bears the caller's token and reason, if there are any.
+/// A channel that attaches the caller's token and reason, if any, to each call.
 #[derive(Clone)]
 pub(crate) struct AuthChannel {
     pub(crate) channel: Channel,

@@ -1,9 +1,11 @@
-//! Before every page: who asks, by a login of this console, by a token that the browser keeps, or by the connection.
+//! Authentication middleware for every page. Identifies the caller by a console login, a token stored in the
+//! browser, or the connection.
 //!
-//! [`enter`] finds it out, and sends who is not let in to the login page; every handler then takes a [`Session`].
+//! [`auth_middleware`] authenticates the request and redirects unauthenticated users to the login page. Every
+//! handler then receives a [`Session`].
 //!
-//! **Forms of other sites** cannot act here: cookies are `SameSite=Strict`, a request that a browser says comes from elsewhere is
-//! refused, and a form is taken with a token only that is made of a cookie's secret and of who is logged in.
+//! **CSRF protection.** Cookies are `SameSite=Strict`, requests that the browser marks as cross-site are
+//! rejected, and a form is accepted only with a token derived from a cookie's secret and the logged-in user.
 
 use crate::cookies::{FLASH_COOKIE, cookie, append_name_suffix, name_suffix, hex, set_cookie, unhex};
 use crate::error::Error;
@@ -28,24 +30,26 @@ use sha2::{Digest, Sha256};
 use std::sync::Arc;
 use uuid::Uuid;
 
-/// What the forms' token is made of.
+/// The cookie with the secret from which form tokens are derived.
 const SEED_COOKIE: &str = "fen_seed";
-/// Who is logged in: `link.` and what [`Logins`] knows, or `token.` and a bearer token.
+/// The login cookie: `link.` followed by a value that [`Logins`] knows, or `token.` followed by a bearer
+/// token.
 const LOGIN_COOKIE: &str = "fen_login";
-/// The language that was chosen by hand.
+/// The cookie for a manually selected language.
 const LANGUAGE_COOKIE: &str = "fen_language";
-/// The longest token that a browser keeps: cookies have 4,096 bytes with all that belongs to them.
+/// Maximum length of a token stored in the browser. A cookie is limited to 4,096 bytes, including its name
+/// and attributes.
 const TOKEN_BYTES_MAX: usize = 3_900;
-/// Logins of one browser that are looked at.
+/// Maximum number of logins checked per browser.
 const LINKS_MAX: usize = 4;
-/// The longest form that is kept for who has to log in again: no payment files.
+/// Maximum size of a form that is preserved while the user logs in again. Too small for payment files.
 const PRESERVED_FORM_BYTES_MAX: usize = 64 << 10;
-/// Nothing comes from elsewhere, and nothing in a page is a script.
+/// The Content Security Policy: no external resources and no inline scripts.
 const CSP: &str = "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; connect-src 'self'; \
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-/// The logins by link that a browser shows: this address's own, then those of the same machine's other ports, as where tunnels lead to
-/// several nodes.
+/// Returns the link logins that a browser presents: first this address's, then those for other ports on the
+/// same machine, as when tunnels lead to several nodes.
 fn links(headers: &HeaderMap) -> Vec<&str> {
     let sent = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
     let pairs = sent.flat_map(|value| value.split(';')).filter_map(|pair| pair.trim().split_once('='));
@@ -54,13 +58,13 @@ fn links(headers: &HeaderMap) -> Vec<&str> {
     links.filter_map(|login| login.strip_prefix("link.")).take(LINKS_MAX).collect()
 }
 
-/// A token that a proxy of the bank's single sign-on sends along.
+/// Returns the bearer token forwarded by the bank's single sign-on proxy.
 fn bearer(headers: &HeaderMap) -> Option<&str> {
     let (kind, token) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     kind.eq_ignore_ascii_case("bearer").then(|| token.trim())
 }
 
-/// A token that the browser keeps.
+/// Returns the token stored in the browser's login cookie.
 fn cookie_token(headers: &HeaderMap) -> Option<&str> {
     cookie(headers, LOGIN_COOKIE)?.strip_prefix("token.")
 }
@@ -72,7 +76,7 @@ impl Holder {
 }
 
 impl Site {
-    /// Who asks: a token that came along, then what the browser shows, then the connection.
+    /// Authenticates the caller by a forwarded token, then the browser's cookies, then the connection.
     fn authenticate(&self, request: &Request) -> Result<User, String> {
         let (headers, connection) = (request.headers(), request.extensions());
         if let Some(token) = bearer(headers).filter(|_| self.host.accepts_tokens()) {
@@ -89,7 +93,7 @@ impl Site {
         self.host.authenticate(connection, Credential::Connection)
     }
 
-    /// Asks the other nodes for a login that this one does not know: it may have been started again since.
+    /// Queries the other nodes for a login that this node does not know, because it may have restarted since.
     async fn find_login(&self, headers: &HeaderMap) {
         let links = links(headers);
         if links.iter().any(|link| matches!(self.logins.state_of(link), LoginState::Active(_))) {
@@ -103,20 +107,21 @@ impl Site {
         }
     }
 
-    /// Tells the other nodes; nobody waits for it.
+    /// Replicates a login to the other nodes in the background.
     fn broadcast_login(&self, login: Login) {
         let host = self.host.clone();
         tokio::spawn(async move { host.broadcast_login(login).await });
     }
 }
 
-/// Whether a browser says that a page of another site asks for a change.
+/// Returns whether the browser marks a state-changing request as cross-site.
 fn is_cross_site(request: &Request) -> bool {
     let from = request.headers().get("sec-fetch-site").and_then(|from| from.to_str().ok());
     *request.method() != Method::GET && from.is_some_and(|from| !matches!(from, "same-origin" | "none"))
 }
 
-/// Before every page: which language, and who asks. After it: what a browser may do with the page.
+/// Middleware that determines the language and the caller before each page, and sets the security headers
+/// afterwards.
 pub(crate) async fn auth_middleware(site: State<Site>, request: Request, next: Next) -> Response {
     let headers = request.headers();
     let accepted = headers.get(header::ACCEPT_LANGUAGE).and_then(|value| value.to_str().ok());
@@ -183,12 +188,12 @@ async fn authenticate_and_run(State(site): State<Site>, mut request: Request, ne
     response
 }
 
-/// The secret of the forms of one browser; logging in and out does not change it.
+/// A browser's secret for form tokens. Logging in or out does not change it.
 #[derive(Clone)]
 pub(crate) struct Seed(Arc<str>);
 
 impl Seed {
-    /// For the one form that is sent before anybody is logged in.
+    /// Returns the token for the login form, which is the only form sent before login.
     fn token(&self) -> String {
         hex(&Sha256::digest(&*self.0)[..16])
     }
@@ -198,12 +203,12 @@ fn set_security_headers(headers: &mut HeaderMap) {
     let mut set = |name, value| drop(headers.insert(name, HeaderValue::from_static(value)));
     set(header::CONTENT_SECURITY_POLICY, CSP);
     set(header::X_CONTENT_TYPE_OPTIONS, "nosniff");
-    // Not `no-referrer`: browsers would then hide where a form comes from.
+    // Not `no-referrer`, because browsers would then hide a form's origin.
     set(header::REFERRER_POLICY, "same-origin");
     set(header::CACHE_CONTROL, "no-store");
 }
 
-/// A fault gets its page around it.
+/// Wraps an error response in a full page.
 fn wrap_error_page(session: &Session, response: Response) -> Response {
     match response.extensions().get::<Error>() {
         Some(error) => (response.status(), error_page(session, error)).into_response(),
@@ -211,7 +216,7 @@ fn wrap_error_page(session: &Session, response: Response) -> Response {
     }
 }
 
-/// What went wrong, and what to do; or that it waits for a second person.
+/// Renders an error with its remedy, or a notice that the request awaits maker-checker approval.
 fn error_page(session: &Session, error: &Error) -> Markup {
     let words = session.messages();
     if let Some(id) = proposal::proposal_id_in(error.message()) {
@@ -232,13 +237,14 @@ fn error_page(session: &Session, error: &Error) -> Markup {
     layout::page(session, title, &body)
 }
 
-/// Who is not let in logs in first. What they have just typed, as where a login has ended meanwhile, they can send afterwards.
+/// Sends an unauthenticated user to log in. A form that they just submitted, for example after their login
+/// expired, can be resent afterwards.
 async fn require_login(site: &Site, mut request: Request, seed: &Seed, reason: &str) -> Response {
     if *request.method() == Method::GET {
         return Redirect::to("/console/login").into_response();
     }
     let action = request.uri().path().to_owned();
-    // Nobody makes a node read more who is not logged in.
+    // Limit how much an unauthenticated client can make the node read.
     DefaultBodyLimit::max(PRESERVED_FORM_BYTES_MAX).apply(&mut request);
     let fields = PostedForm::fields(request).await.unwrap_or_default();
     let page = if fields.is_empty() || action == "/console/logout" {
@@ -249,7 +255,8 @@ async fn require_login(site: &Site, mut request: Request, seed: &Seed, reason: &
     (StatusCode::UNAUTHORIZED, page).into_response()
 }
 
-/// A form that was sent by nobody who is logged in. Its token is that of the page it stood on, so only who opened that can send it again.
+/// Renders a form that was submitted without a login, so that it can be resent. It keeps the token of its
+/// original page, so only the user who opened that page can resend it.
 fn resubmit_page(action: &str, fields: &[(String, String)]) -> Markup {
     let words = MessageCatalog::current();
     html! {
@@ -277,7 +284,7 @@ pub(crate) fn routes() -> Router<Site> {
         .route("/console/logout", post(logout))
 }
 
-/// How one logs in here.
+/// Renders the login page with the available login methods.
 fn login_page(site: &Site, token: &str, reason: Option<&str>) -> Markup {
     let words = MessageCatalog::current();
     html! {
@@ -307,14 +314,14 @@ fn login_page(site: &Site, token: &str, reason: Option<&str>) -> Markup {
     }
 }
 
-/// Remembers a language, and goes back to the page whose link was followed.
+/// Stores the selected language and redirects back to the referring page.
 async fn choose_language(
     State(site): State<Site>,
     Path(language): Path<String>,
     headers: HeaderMap,
 ) -> Response {
     let from = headers.get(header::REFERER).and_then(|from| from.to_str().ok()).unwrap_or_default();
-    // Only the path: nobody is sent to another site.
+    // Use only the path, to prevent a redirect to another site.
     let page = from.split_once("/console/").map_or("", |(_, page)| page);
     let mut response = Redirect::to(&format!("/console/{page}")).into_response();
     set_cookie(&mut response, LANGUAGE_COOKIE, MessageCatalog::negotiate(&language).language, site.host.is_secure());
@@ -326,12 +333,12 @@ async fn login(State(site): State<Site>, request: Request) -> Response {
         return Redirect::to("/console/").into_response();
     }
     let seed = request.extensions().get::<Seed>().map(Seed::token).unwrap_or_default();
-    // Why, where a browser shows a login that has ended.
+    // If the browser presents a login that has ended, show the reason.
     let reason = cookie(request.headers(), LOGIN_COOKIE).and_then(|_| site.authenticate(&request).err());
     login_page(&site, &seed, reason.as_deref()).into_response()
 }
 
-/// Keeps a bearer token in the browser, if it is taken.
+/// Stores a bearer token in the browser if it is valid.
 async fn login_with_token(State(site): State<Site>, request: Request) -> Response {
     let seed = request.extensions().get::<Seed>().map(Seed::token).unwrap_or_default();
     let connection = request.extensions().clone();
@@ -374,8 +381,8 @@ async fn follow_login_link(State(site): State<Site>, Path(secret): Path<String>,
     }
 }
 
-/// Remembers who it is and goes on. By a page, not by a redirect: a browser that came from elsewhere, as from a letter with the
-/// link, would not send the cookie along with one.
+/// Sets the login cookie and continues to the console. Uses a page rather than a redirect, because a browser
+/// that arrived from another site, such as a link in an email, would not send the cookie with a redirect.
 fn logged_in_response(site: &Site, login: &str) -> Response {
     let words = MessageCatalog::current();
     let page = html! {
@@ -397,7 +404,7 @@ fn logged_in_response(site: &Site, login: &str) -> Response {
 
 async fn logout(State(site): State<Site>, request: Request) -> Response {
     let presented: Vec<String> = links(request.headers()).into_iter().map(str::to_owned).collect();
-    // Another site's form must not log anybody out either.
+    // Another site's form must not be able to log a user out either.
     let (parts, body) = request.into_parts();
     let posted = PostedForm::of(Request::from_parts(parts, body)).await;
     if let Err(error) = posted {

@@ -1,48 +1,50 @@
-//! Charts as SVG, made on the server from whole numbers; under each stand its figures as a table.
+//! SVG charts, rendered on the server from integers. Each chart has a table of its values below it.
 //!
-//! Colours come from the style sheet, by the place of a series: `s0`, `s1`, and so on.
+//! Colours come from the style sheet, by series index: `s0`, `s1`, and so on.
 
 use crate::layout::{TableColumn, table};
 use crate::i18n::MessageCatalog;
 use maud::{Markup, html};
 use std::fmt::Write as _;
 
-/// The room for lines and bars, which is stretched to the width that there is. Text stands beside it, in its own size.
+/// The width of the plot area, which is stretched to the available width. Text is placed outside it and keeps
+/// its own size.
 const WIDTH: i128 = 1_000;
 const HEIGHT: i128 = 200;
-/// Lines across, at most.
+/// Maximum number of horizontal grid lines.
 const TICKS_MAX: i128 = 5;
-/// Labels below, at most; where a screen is narrow, every other one is shown.
+/// Maximum number of x-axis labels. Narrow screens show every other one.
 const LABELS_MAX: usize = 8;
-/// The room of the bars of one label, at most, in hundredths.
+/// Maximum width of one label's bars, in hundredths.
 const BARS_MAX: i128 = WIDTH * 12;
-/// Letters of all labels that fit on one line.
+/// Maximum total characters of labels that fit on one line.
 const LINE_CHARS_MAX: usize = 36;
 
-/// Beyond it nothing is drawn, so that no sum of it overflows.
+/// Values are clamped to this magnitude, so that sums cannot overflow.
 const VALUE_MAX: i128 = i128::MAX / 4;
 
-/// One line, or the parts of one colour.
+/// One line, or the bars of one colour.
 #[derive(Clone, Debug)]
 pub(crate) struct Series {
     pub(crate) name: String,
-    /// One for each label.
+    /// One value per label.
     pub(crate) values: Vec<i128>,
 }
 
-/// What is shown.
+/// A chart's content.
 pub(crate) struct Chart<'a> {
     pub(crate) title: &'a str,
-    /// Below, from left to right: days, classes, months.
+    /// The x-axis labels from left to right, such as days, classes or months.
     pub(crate) labels: &'a [String],
     pub(crate) series: &'a [Series],
-    /// How a value is written.
+    /// Formats a value.
     pub(crate) format_value: &'a dyn Fn(i128) -> String,
-    /// Whether its figures stand beside it: then it needs no table of its own.
+    /// Whether the page already shows the values next to the chart, in which case it needs no table of its
+    /// own.
     pub(crate) has_table: bool,
 }
 
-/// How the values are drawn.
+/// The chart type.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Shape {
     Line,
@@ -50,22 +52,22 @@ enum Shape {
     Stacked,
 }
 
-/// A line for each series.
+/// Renders a line for each series.
 pub(crate) fn line(chart: &Chart<'_>) -> Markup {
     draw(chart, Shape::Line)
 }
 
-/// Bars beside each other.
+/// Renders grouped bars.
 pub(crate) fn bars(chart: &Chart<'_>) -> Markup {
     draw(chart, Shape::Bars)
 }
 
-/// Bars on top of each other; no value is below nought.
+/// Renders stacked bars. No value may be negative.
 pub(crate) fn stacked(chart: &Chart<'_>) -> Markup {
     draw(chart, Shape::Stacked)
 }
 
-/// From the lowest to the highest value, both on a line across.
+/// The y-axis scale. It covers all values, and both ends lie on grid lines.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct Scale {
     low: i128,
@@ -77,7 +79,7 @@ impl Scale {
     fn of(low: i128, high: i128) -> Self {
         let (low, high) = (low.clamp(-VALUE_MAX, 0), high.clamp(0, VALUE_MAX));
         let span = high.saturating_sub(low).max(1);
-        // 1, 2 or 5 times a power of ten, so that people can read between the lines.
+        // Use 1, 2 or 5 times a power of ten, so that values between grid lines are easy to estimate.
         let mut step = 1_i128;
         while span / step >= TICKS_MAX {
             let digit = step.to_string().starts_with('2');
@@ -88,14 +90,14 @@ impl Scale {
         Self { low, step, steps: steps.max(1) }
     }
 
-    /// The value at a line across, from below.
+    /// Returns the value at a grid line, counted from the bottom.
     fn value_at(self, tick: i128) -> i128 {
         self.low.saturating_add(self.step.saturating_mul(tick))
     }
 
-    /// How far down a value stands.
+    /// Returns a value's y coordinate, measured from the top.
     fn y(self, value: i128) -> i128 {
-        // A thousandth of a step is less than can be seen.
+        // A thousandth of a step is too small to see.
         let unit = (self.step / 1_000).max(1);
         let value = value.clamp(-VALUE_MAX, VALUE_MAX);
         let up = value.saturating_sub(self.low) / unit * HEIGHT / (self.step / unit * self.steps).max(1);
@@ -107,21 +109,21 @@ fn to_i128(number: usize) -> i128 {
     i128::try_from(number).unwrap_or(i128::MAX)
 }
 
-/// The room of a label: where it begins, and how wide it is, in hundredths.
+/// Returns the start and width of a label's column, in hundredths.
 fn column_bounds(chart: &Chart<'_>, index: usize) -> (i128, i128) {
     let width = WIDTH * 100 / to_i128(chart.labels.len().max(1));
     (width * to_i128(index), width)
 }
 
-/// The parts of a day, `2026`, `03` and `02`; nothing of other labels.
+/// Splits a date label into its parts, such as `2026`, `03` and `02`. Returns `None` for other labels.
 fn day_of(label: &str) -> Option<(&str, &str, &str)> {
     let (year, rest) = label.split_once('-').filter(|_| label.len() == 10)?;
     let (month, day) = rest.split_once('-')?;
     Some((year, month, day))
 }
 
-/// The labels at every so many places, so short that they fit: over many months days are told by year and month; over few by month
-/// and day, with the year where it begins.
+/// Returns every `every`-th label, shortened to fit. Over many months, dates are shown as year and month.
+/// Over a few, they are shown as month and day, with the year wherever it changes.
 fn axis_labels(labels: &[String], every: usize) -> Vec<(usize, String)> {
     const DAY_LABEL_MONTHS_MAX: u32 = 8;
     let month = |label: Option<&String>| {
@@ -157,7 +159,7 @@ fn value(series: &Series, index: usize) -> i128 {
 
 fn draw(chart: &Chart<'_>, shape: Shape) -> Markup {
     let indexes = 0..chart.labels.len();
-    // A line has two ends.
+    // A line needs two points.
     let shape = if shape == Shape::Line && chart.labels.len() == 1 { Shape::Bars } else { shape };
     let sum = |index| chart.series.iter().map(|series| value(series, index)).fold(0, i128::saturating_add);
     let all: Vec<i128> = if shape == Shape::Stacked {
@@ -203,7 +205,8 @@ fn draw(chart: &Chart<'_>, shape: Shape) -> Markup {
     }
 }
 
-/// The labels: of many some; of a few long ones all, on two lines.
+/// Renders the x-axis labels: a subset if there are many, or all of them on two lines if there are a few long
+/// ones.
 fn x_axis(chart: &Chart<'_>) -> Markup {
     let every = chart.labels.len().div_ceil(LABELS_MAX).max(1);
     let labels = axis_labels(chart.labels, every);
@@ -221,7 +224,7 @@ fn x_axis(chart: &Chart<'_>) -> Markup {
     }
 }
 
-/// The line of a series; of the only one, what lies under it is shaded.
+/// Renders a series as a line. If it is the only series, the area under it is shaded.
 fn curve(chart: &Chart<'_>, (index, series): (usize, &Series), scale: Scale) -> Markup {
     let line = path(chart, series, scale);
     let (first, last) = (column_bounds(chart, 0), column_bounds(chart, chart.labels.len().saturating_sub(1)));
@@ -245,7 +248,7 @@ fn path(chart: &Chart<'_>, series: &Series, scale: Scale) -> String {
     out
 }
 
-/// The bars of one series.
+/// Renders the bars of one series.
 fn columns(chart: &Chart<'_>, series: usize, scale: Scale, shape: Shape) -> Markup {
     let (series_count, class) = (to_i128(chart.series.len().max(1)), format!("bar s{series}"));
     html! {
@@ -264,7 +267,7 @@ fn columns(chart: &Chart<'_>, series: usize, scale: Scale, shape: Shape) -> Mark
     }
 }
 
-/// What stands at a label, for who points at it.
+/// Returns the tooltip text for a label.
 fn tooltip(chart: &Chart<'_>, index: usize) -> String {
     let mut out = chart.labels[index].clone();
     for series in chart.series {
@@ -297,7 +300,7 @@ mod tests {
         assert_eq!(Scale::of(0, 0), Scale { low: 0, step: 1, steps: 1 });
         let scale = Scale::of(0, 10_000);
         assert_eq!((scale.y(0), scale.y(10_000)), (HEIGHT, 0));
-        // The largest amounts are drawn somewhere, without a panic.
+        // The largest amounts are drawn without a panic.
         let scale = Scale::of(i128::MIN, i128::MAX);
         assert!((0..=HEIGHT).contains(&scale.y(i128::MAX)), "{scale:?}");
     }

@@ -1,13 +1,13 @@
-//! Cookies of the console: what a browser is given, and what it shows.
+//! Sets and reads the console's cookies.
 
 use axum::http::header::{self, HeaderMap, HeaderValue};
 use axum::response::Response;
 use std::fmt::Write as _;
 
-/// What the page before has to say, in hexadecimal digits.
+/// The cookie for a flash message from the previous page, hex-encoded.
 pub(crate) const FLASH_COOKIE: &str = "fen_said";
 
-/// Bytes as hexadecimal digits.
+/// Encodes bytes as hexadecimal.
 pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().fold(String::with_capacity(bytes.len() * 2), |mut out, byte| {
         write!(out, "{byte:02x}").expect("writing to a string cannot fail");
@@ -15,21 +15,21 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     })
 }
 
-/// Reads [`hex`] back, where it is text.
+/// Decodes the output of [`hex`]. Returns `None` unless the result is valid text.
 pub(crate) fn unhex(digits: &str) -> Option<String> {
     let bytes = (0..digits.len() / 2).map(|index| u8::from_str_radix(digits.get(index * 2..index * 2 + 2)?, 16).ok());
     String::from_utf8(bytes.collect::<Option<_>>()?).ok()
 }
 
-/// What the names of cookies end in: the port that was called. Browsers send one host's cookies to all its ports, and a machine
-/// may have several consoles.
+/// Returns the suffix for cookie names, which is the requested port. Browsers send a host's cookies to all
+/// its ports, and one machine may run several consoles.
 pub(crate) fn name_suffix(headers: &HeaderMap) -> String {
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or_default();
     let port = host.rsplit_once(':').map_or("", |(_, port)| port);
     if port.parse::<u16>().is_ok() { format!("_{port}") } else { String::new() }
 }
 
-/// A cookie that the browser sent.
+/// Returns a cookie that the browser sent.
 pub(crate) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     let name = name.to_owned() + &name_suffix(headers);
     let sent = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
@@ -37,7 +37,7 @@ pub(crate) fn cookie<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> 
     pairs.find(|(key, value)| *key == name && !value.is_empty()).map(|(_, value)| value)
 }
 
-/// Names the cookies of a response as [`cookie`] looks for them.
+/// Appends the suffix to the names of a response's cookies, to match what [`cookie`] looks for.
 pub(crate) fn append_name_suffix(response: &mut Response, suffix: &str) {
     let set: Vec<HeaderValue> = response.headers().get_all(header::SET_COOKIE).iter().cloned().collect();
     response.headers_mut().remove(header::SET_COOKIE);
@@ -49,7 +49,8 @@ pub(crate) fn append_name_suffix(response: &mut Response, suffix: &str) {
     }
 }
 
-/// A cookie for the browser. It goes when the browser is closed; an empty one goes at once.
+/// Sets a session cookie, which lasts until the browser is closed. An empty value deletes the cookie
+/// immediately.
 pub(crate) fn set_cookie(response: &mut Response, name: &str, value: &str, is_secure: bool) {
     let secure = if is_secure { "; Secure" } else { "" };
     let max_age = if value.is_empty() { "; Max-Age=0" } else { "" };

@@ -1,4 +1,4 @@
-//! The console of a ledger in this process: one person, who may do everything, and no nodes.
+//! The console for an embedded ledger: a single user with all permissions, and no nodes.
 
 use crate::host::{Host, User, Credential, all_permissions};
 use axum::http::Extensions;
@@ -9,7 +9,7 @@ use futures_util::future::BoxFuture;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// See the module.
+/// The console host for an embedded ledger. See the module documentation.
 pub struct Embedded {
     books: Arc<dyn Connection>,
     is_open: bool,
@@ -18,23 +18,24 @@ pub struct Embedded {
 }
 
 impl Embedded {
-    /// For who follows a one-time link: other users of the machine reach its loopback, too.
+    /// Creates a host that requires a one-time login link, because other users of the machine can also reach
+    /// its loopback address.
     pub fn new(books: Arc<dyn Connection>) -> Self {
         Self { books, is_open: false, files: None, customers: None }
     }
 
-    /// For everybody who reaches it: for tests and examples.
+    /// Creates a host that needs no login. For tests and examples.
     pub fn open_to_all(books: Arc<dyn Connection>) -> Self {
         Self { books, is_open: true, files: None, customers: None }
     }
 
-    /// With a folder for payment files.
+    /// Sets the directory for payment files.
     #[must_use]
     pub fn with_files(self, dir: impl Into<PathBuf>) -> Self {
         Self { files: Some(dir.into()), ..self }
     }
 
-    /// With names for customers.
+    /// Sets the source of customer names.
     #[must_use]
     pub fn with_customers(self, customers: Arc<dyn CustomerFile>) -> Self {
         Self { customers: Some(customers), ..self }

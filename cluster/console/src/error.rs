@@ -1,6 +1,7 @@
-//! How a fault becomes a page that says what to do.
+//! Converts errors into pages that explain what to do.
 //!
-//! A handler answers `Result<_, Fault>`. The page around the words is made by `entrance::enter`, which knows who reads them.
+//! A handler returns `Result<_, Fault>`. The page around the message is rendered by `auth::enter`, which
+//! knows the current user.
 
 use crate::i18n::{Errors, MessageCatalog};
 use axum::http::StatusCode;
@@ -8,28 +9,28 @@ use axum::response::{IntoResponse, Response};
 use fen_api::ClientError;
 use fen_connection::ConnectionError;
 
-/// What went wrong, in words, and what to do.
+/// An error message with a suggested remedy.
 #[derive(Clone, Debug)]
 pub(crate) struct Error {
     status: StatusCode,
     message: String,
-    /// The same as those say it who run the cluster; empty where that says no more.
+    /// Technical detail for operators. Empty if it adds nothing.
     detail: String,
     help: Help,
 }
 
-/// What to do, by its place in the table of words.
+/// The remedy, as a key into the translation table.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Help {
-    /// Go back, correct it, send it again.
+    /// Go back, correct the input and resubmit.
     Correct,
-    /// Nothing was done, or it was done once; ask again.
+    /// Retry. The operation was executed at most once.
     Retry,
-    /// Another page.
+    /// Go to another page.
     OtherPage,
-    /// Load the page anew.
+    /// Reload the page.
     Reload,
-    /// Who may, and how to become one of them.
+    /// Explains which users are authorised and how to obtain the role.
     Grants,
 }
 
@@ -38,42 +39,42 @@ impl Error {
         Self { status, message: message.into(), detail: String::new(), help }
     }
 
-    /// What somebody entered cannot be taken.
+    /// Creates an error for invalid input.
     pub(crate) fn bad_request(message: impl Into<String>) -> Self {
         Self::new(StatusCode::BAD_REQUEST, message, Help::Correct)
     }
 
-    /// There is no such account, loan or whatever it is.
+    /// Creates an error for an account, loan or other object that does not exist.
     pub(crate) fn not_found(message: impl Into<String>) -> Self {
         Self::new(StatusCode::NOT_FOUND, message, Help::OtherPage)
     }
 
-    /// There is no such page.
+    /// Creates an error for a page that does not exist.
     pub(crate) fn no_page() -> Self {
         Self::not_found(MessageCatalog::current().errors.no_page)
     }
 
-    /// A form without the token of the page that it stood on.
+    /// Creates an error for a form that lacks its page's CSRF token.
     pub(crate) fn invalid_form_token() -> Self {
         Self::new(StatusCode::FORBIDDEN, MessageCatalog::current().errors.foreign_form, Help::Reload)
     }
 
-    /// A form that may have been done already.
+    /// Creates an error for a form that may already have been processed.
     pub(crate) fn stale_form() -> Self {
         Self::new(StatusCode::CONFLICT, MessageCatalog::current().errors.stale_form, Help::Reload)
     }
 
-    /// What somebody may not do.
+    /// Creates an error for an operation that the user is not authorised to perform.
     pub(crate) fn forbidden(message: impl Into<String>) -> Self {
         Self::new(StatusCode::FORBIDDEN, message, Help::Grants)
     }
 
-    /// The books or the cluster do not answer.
+    /// Creates an error for an unresponsive ledger or cluster.
     pub(crate) fn unreachable(message: impl Into<String>) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, message, Help::Retry)
     }
 
-    /// The same in words for a clerk, and the reason as a client tells it.
+    /// Creates an unavailability error with a message for staff and the client's reason as detail.
     fn unavailable(cause: &str) -> Self {
         let reason = cause.rsplit_once("the last said: ").map_or(cause, |(_, last)| last);
         Self { detail: reason.to_owned(), ..Self::unreachable(MessageCatalog::current().errors.ledger_unavailable) }
@@ -86,22 +87,22 @@ impl Error {
         Self::bad_request(message)
     }
 
-    /// What went wrong.
+    /// Returns the error message.
     pub(crate) fn message(&self) -> &str {
         &self.message
     }
 
-    /// What helps whoever runs the cluster; may be empty.
+    /// Returns the detail for operators, which may be empty.
     pub(crate) fn detail(&self) -> &str {
         &self.detail
     }
 
-    /// What to do.
+    /// Returns the suggested remedy.
     pub(crate) fn help(&self, texts: &Errors) -> &'static str {
         self.help.text(texts)
     }
 
-    /// Whether what was asked for is not there.
+    /// Returns whether the requested object was not found.
     pub(crate) fn is_not_found(&self) -> bool {
         self.status == StatusCode::NOT_FOUND
     }

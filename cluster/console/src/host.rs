@@ -1,4 +1,4 @@
-//! What the console needs of the place where it runs.
+//! The interface between the console and the process that hosts it.
 
 use crate::logins::Login;
 use axum::http::Extensions;
@@ -11,76 +11,77 @@ use futures_util::future::BoxFuture;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// By what somebody shows who they are.
+/// The credential with which a user authenticates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Credential<'a> {
-    /// The connection alone: a client's certificate, or none at all.
+    /// Only the connection: a client certificate, or no credential at all.
     Connection,
-    /// A bearer token of the bank's own issuer.
+    /// A bearer token from the bank's own issuer.
     Token(&'a str),
-    /// A one-time link.
+    /// A one-time login link.
     Link {
-        /// The principal that it was made for; nobody is named where it is empty.
+        /// The principal that the link was issued for; empty if anonymous.
         principal: &'a str,
-        /// The certificate by which it was asked for.
+        /// The certificate with which the link was requested.
         certificate: Option<&'a str>,
     },
 }
 
-/// Somebody who is let in, and what they reach.
+/// An authenticated user and the services available to them.
 #[derive(Clone)]
 pub struct User {
-    /// As the cluster names them, `person/clerk-1`; empty where nobody is named.
+    /// The principal's name in the cluster, such as `person/clerk-1`; empty if anonymous.
     pub principal: String,
-    /// What they may do. It decides what is offered; what is done is judged where it is done.
+    /// The user's permissions. They only determine what the console offers; each operation is authorised
+    /// where it is executed.
     pub permissions: Permissions,
-    /// The books, as they may use them.
+    /// The ledger connection, with the user's permissions.
     pub books: Arc<dyn Connection>,
-    /// The customer file, as they may use it; `None` where nobody has a name.
+    /// The customer file, with the user's permissions; `None` if customer names are not stored.
     pub customers: Option<Arc<dyn CustomerFile>>,
-    /// The cluster, as they may run it; `None` where the books are a ledger in this process.
+    /// The cluster client, with the user's permissions; `None` for an embedded ledger.
     pub cluster: Option<Client>,
 }
 
-/// See the module.
+/// The process that hosts the console. See the module documentation.
 pub trait Host: Send + Sync + 'static {
-    /// Whom a request comes from, by the extensions that its connection gave it and what else they show.
+    /// Authenticates a request from its connection's extensions and the presented credential.
     ///
     /// # Errors
-    /// In words, why nobody is let in by this.
+    /// Returns a message that explains why authentication failed.
     fn authenticate(&self, connection: &Extensions, credential: Credential<'_>) -> Result<User, String>;
 
-    /// Whether browsers reach it by TLS: then cookies go no other way.
+    /// Returns whether browsers connect over TLS, in which case cookies are restricted to TLS.
     fn is_secure(&self) -> bool;
 
-    /// Whether bearer tokens are taken.
+    /// Returns whether bearer tokens are accepted.
     fn accepts_tokens(&self) -> bool;
 
-    /// How all nodes stand; `None` where there are none, as the books are a ledger in this process.
+    /// Returns the status of all nodes, or `None` for an embedded ledger.
     fn cluster_report(&self) -> BoxFuture<'_, Option<ClusterReport>>;
 
-    /// Before a token is refused as its key is unknown: looks whether the issuer has a new one.
+    /// Checks whether the issuer has a new key, before a token with an unknown key is rejected.
     fn refresh_keys<'a>(&'a self, _token: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async {})
     }
 
-    /// Tells the other nodes that somebody has logged in by a link, or out.
+    /// Notifies the other nodes that a user has logged in with a link, or logged out.
     fn broadcast_login(&self, _login: Login) -> BoxFuture<'_, ()> {
         Box::pin(async {})
     }
 
-    /// What the other nodes know of a login, by its hash.
+    /// Looks up a login on the other nodes by its hash.
     fn find_login(&self, _hash: String) -> BoxFuture<'_, Option<Login>> {
         Box::pin(async { None })
     }
 
-    /// The folder in which payment files lie; without one none are taken.
+    /// Returns the directory for payment files. Without one, payment files are not accepted.
     fn files_directory(&self) -> Option<PathBuf> {
         None
     }
 }
 
-/// Everything that any role may do: for who may do all.
+/// Returns the union of all roles' permissions, for an unrestricted user.
 pub fn all_permissions() -> Permissions {
     let anyone = Permissions::of(&[Permission::Anyone]);
     Role::ALL.into_iter().fold(anyone, |all, role| all.with(role.permissions()))

@@ -1,8 +1,9 @@
-//! All words that people read in the console, in one table, so that another language is another table: `chinese.rs` is one.
+//! All user-facing text of the console in one table. Each language is another such table, for example
+//! `chinese.rs`.
 //!
-//! A request speaks the language that its browser asks for, or that was chosen by hand: [`speaking`] begins it, [`Words::current`] is it.
-//! Each part of the console has its part of the table, in a file of its own. `{}` in a sentence stands for what
-//! [`fill`] puts there.
+//! A request uses the language that the browser prefers or that the user selected: [`with_language`] sets it
+//! and [`MessageCatalog::current`] returns it. Each part of the console has its own section of the table in a
+//! separate file. `{}` in a message is a placeholder for [`fill`].
 
 mod chinese;
 mod frame;
@@ -17,7 +18,7 @@ pub use staff::{Staff, rejection};
 
 use std::fmt::{Display, Write as _};
 
-/// Each line is a name and what it says in English.
+/// Defines a table section. Each line is a key and its English text.
 macro_rules! words {
     ($(#[$doc:meta])* $table:ident { $($name:ident: $text:literal,)* }) => {
         $(#[$doc])*
@@ -26,7 +27,7 @@ macro_rules! words {
         pub struct $table { $(pub $name: &'static str,)* }
 
         impl $table {
-            /// In English.
+            /// The English text.
             pub const ENGLISH: Self = Self { $($name: $text,)* };
 
             #[cfg(test)]
@@ -38,26 +39,26 @@ macro_rules! words {
 }
 use words;
 
-/// See the module.
+/// The console's text in one language. See the module documentation.
 #[derive(Debug)]
 pub struct MessageCatalog {
-    /// As browsers name the language.
+    /// The language tag, as browsers send it.
     pub language: &'static str,
-    /// As its own speakers do.
+    /// The native name of the language.
     pub native_name: &'static str,
-    /// What stands around every page.
+    /// The layout shared by all pages.
     pub frame: Frame,
-    /// What went wrong.
+    /// Error pages.
     pub errors: Errors,
-    /// The cluster.
+    /// Cluster pages for operators.
     pub operators: Operators,
-    /// The bank.
+    /// Banking pages for staff.
     pub staff: Staff,
-    /// Customers as people.
+    /// Customer records.
     pub people: People,
-    /// Refusals that people meet most: the status, and what it says.
+    /// The most common rejections: the status and its message.
     pub rejections: &'static [(&'static str, &'static str)],
-    /// What all others say.
+    /// The message for all other rejections.
     pub rejected: &'static str,
 }
 
@@ -65,26 +66,27 @@ tokio::task_local! {
     static SPOKEN: &'static MessageCatalog;
 }
 
-/// Does something for who reads these words.
+/// Runs a future with this language as the current one.
 pub(crate) async fn with_language<T>(translations: &'static MessageCatalog, work: impl Future<Output = T>) -> T {
     SPOKEN.scope(translations, work).await
 }
 
-/// The same on a thread that waits.
+/// Runs a closure on a blocking thread with this language as the current one.
 pub(crate) fn with_language_sync<T>(translations: &'static MessageCatalog, work: impl FnOnce() -> T) -> T {
     SPOKEN.sync_scope(translations, work)
 }
 
 impl MessageCatalog {
-    /// All languages.
+    /// All supported languages.
     pub const ALL: &'static [&'static Self] = &[&Self::ENGLISH, &Self::CHINESE];
 
-    /// Those of who reads what is being written.
+    /// Returns the language of the current request.
     pub fn current() -> &'static Self {
         SPOKEN.try_with(|translations| *translations).unwrap_or(&Self::ENGLISH)
     }
 
-    /// The first language of a list as browsers send it (`zh-CN,zh;q=0.9,en;q=0.8`) that there is; browsers put the best first.
+    /// Returns the first supported language in an `Accept-Language` list (`zh-CN,zh;q=0.9,en;q=0.8`).
+    /// Browsers list the preferred language first.
     pub fn negotiate(accepted: &str) -> &'static Self {
         let primary_tag =
             |language: &str| language.split(['-', ';']).next().unwrap_or_default().trim().to_lowercase();
@@ -93,7 +95,7 @@ impl MessageCatalog {
         requested.find_map(find_supported).unwrap_or(&Self::ENGLISH)
     }
 
-    /// In English.
+    /// The English text.
     pub const ENGLISH: Self = Self {
         language: "en",
         native_name: "English",
@@ -107,7 +109,7 @@ impl MessageCatalog {
     };
 }
 
-/// Puts each part in the place of the next `{}`.
+/// Replaces each `{}` with the next argument.
 pub fn fill(template: &str, parts: &[&dyn Display]) -> String {
     let mut literals = template.split("{}");
     let mut out = literals.next().unwrap_or_default().to_owned();

@@ -1,11 +1,11 @@
-//! What somebody does at the bank, as far as their permissions tell: it decides what the start page shows.
+//! A user's job at the bank, inferred from their permissions. It determines what the start page shows.
 
 use crate::session::Session;
 use crate::i18n::MessageCatalog;
 use fen_access::role::Permission;
 use maud::{Markup, html};
 
-/// See the module.
+/// A job at the bank. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum BankJob {
     Operator,
@@ -18,7 +18,7 @@ pub(crate) enum BankJob {
 }
 
 impl BankJob {
-    /// Of several, the first one is somebody's start page, unless they may do everything.
+    /// All jobs. A user with several starts on the first, unless they have all permissions.
     const ALL: [Self; 7] = [
         Self::Operator,
         Self::Files,
@@ -29,7 +29,7 @@ impl BankJob {
         Self::Supervisor,
     ];
 
-    /// In the address.
+    /// Returns the name used in the URL.
     const fn name(self) -> &'static str {
         match self {
             Self::Operator => "operator",
@@ -67,16 +67,17 @@ impl BankJob {
         }
     }
 
-    /// All that somebody does.
+    /// Returns all of the user's jobs.
     fn all_for(session: &Session) -> Vec<Self> {
         Self::ALL.into_iter().filter(|job| job.applies_to(session)).collect()
     }
 
-    /// The one that is asked for by name, or that somebody begins with; none for who has no role.
+    /// Returns the job requested by name, or the user's default job. Returns `None` for a user without a
+    /// role.
     pub(crate) fn select(session: &Session, name: &str) -> Option<Self> {
         let all = Self::all_for(session);
         let named = all.iter().copied().find(|job| job.name() == name);
-        // Who may do everything beside books of one machine stands at the counter.
+        // An unrestricted user of an embedded ledger starts on the teller page.
         let is_unrestricted = all.contains(&Self::Files) && all.contains(&Self::CreditOfficer);
         named
             .or_else(|| {
@@ -85,7 +86,7 @@ impl BankJob {
             .or_else(|| all.first().copied())
     }
 
-    /// The way to the start pages of what else somebody does.
+    /// Renders links to the start pages of the user's other jobs.
     pub(crate) fn switcher(session: &Session, current: Self) -> Markup {
         let all = Self::all_for(session);
         let messages = session.messages();

@@ -1,7 +1,8 @@
-//! The frame of a page, and what pages are made of: forms, tables, figures, messages.
+//! The page layout and its components: forms, tables, metrics and messages.
 //!
-//! A page has no style and no script of its own: the policy of the console forbids both. Classes are in `assets/style.css`.
-//! What bears `data-live` and an `id` is loaded again every few seconds, where the browser runs `live.js`.
+//! Pages have no inline styles or scripts, because the console's content security policy forbids both. The
+//! classes are in `assets/style.css`. If the browser runs `live.js`, elements with `data-live` and an `id`
+//! are reloaded every few seconds.
 
 use crate::menu::menu;
 use crate::session::Session;
@@ -10,7 +11,7 @@ use fen_access::role::Permission;
 use maud::{DOCTYPE, Markup, html};
 use uuid::Uuid;
 
-/// The head of every page; a new release has new addresses for what browsers keep.
+/// Renders the head of every page. Asset URLs include the release version to invalidate browser caches.
 pub(crate) fn head(title: &str) -> Markup {
     const STYLE: &str = concat!("/console/style.css?", env!("CARGO_PKG_VERSION"));
     const LIVE: &str = concat!("/console/live.js?", env!("CARGO_PKG_VERSION"));
@@ -26,7 +27,7 @@ pub(crate) fn head(title: &str) -> Markup {
     }
 }
 
-/// A whole page. The menu stands beside it; where a screen is narrow, a link opens it.
+/// Renders a complete page. The menu is a sidebar; on narrow screens, a link opens it.
 pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Markup {
     let messages = session.messages();
     html! {
@@ -57,7 +58,7 @@ pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Markup {
                     @if let Some(flash) = &session.flash { p.message.good role="status" { (flash) } }
                     (body)
                     footer {
-                        // `live.js` shows it.
+                        // `live.js` makes this button visible.
                         @if body.0.contains("data-live") {
                             button.plain #pause type="button" hidden data-other=(messages.frame.resume) { (messages.frame.pause) }
                         }
@@ -69,7 +70,7 @@ pub(crate) fn page(session: &Session, title: &str, body: &Markup) -> Markup {
     }
 }
 
-/// The way to the page in the other languages.
+/// Renders links to the page in the other languages.
 pub(crate) fn languages(current: &MessageCatalog) -> Markup {
     let others = MessageCatalog::ALL.iter().filter(|messages| messages.language != current.language);
     html! {
@@ -81,7 +82,8 @@ pub(crate) fn languages(current: &MessageCatalog) -> Markup {
     }
 }
 
-/// A form that changes something. It bears the token without which it is not taken, and an id: sent twice, it is done once.
+/// Renders a state-changing form. It includes the required CSRF token, and an id that makes resubmission
+/// idempotent.
 pub(crate) fn form(session: &Session, action: &str, body: &Markup) -> Markup {
     html! {
         form method="post" action=(action) {
@@ -91,7 +93,7 @@ pub(crate) fn form(session: &Session, action: &str, body: &Markup) -> Markup {
     }
 }
 
-/// As [`form`], with files.
+/// Like [`form`], with file uploads.
 pub(crate) fn form_with_files(session: &Session, action: &str, body: &Markup) -> Markup {
     html! {
         form method="post" action=(action) enctype="multipart/form-data" {
@@ -108,21 +110,21 @@ fn hidden(session: &Session) -> Markup {
     }
 }
 
-/// A field under its name. `kind` is that of HTML: `text`, `number`, `date`.
+/// Renders a labelled, required field. `kind` is the HTML input type: `text`, `number` or `date`.
 pub(crate) fn field(label: &str, name: &str, kind: &str, value: &str) -> Markup {
     html! {
         label { span { (label) } input type=(kind) name=(name) value=(value) required; }
     }
 }
 
-/// A field that may stay empty.
+/// Renders an optional field.
 pub(crate) fn optional(label: &str, name: &str, kind: &str, value: &str) -> Markup {
     html! {
         label { span { (label) } input type=(kind) name=(name) value=(value); }
     }
 }
 
-/// A choice among these, each a value and its words.
+/// Renders a select box. Each choice is a value and its label.
 pub(crate) fn choice(label: &str, name: &str, choices: &[(String, String)], selected: &str) -> Markup {
     html! {
         label { span { (label) }
@@ -135,14 +137,14 @@ pub(crate) fn choice(label: &str, name: &str, choices: &[(String, String)], sele
     }
 }
 
-/// A column of a table.
+/// A table column.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum TableColumn<'a> {
-    /// Texts, to the left.
+    /// Left-aligned text.
     Text(&'a str),
-    /// Figures, to the right.
+    /// Right-aligned numbers.
     Number(&'a str),
-    /// Figures that are left out where a screen is narrow.
+    /// Numbers that are hidden on narrow screens.
     OptionalNumber(&'a str),
 }
 
@@ -162,12 +164,13 @@ impl<'a> TableColumn<'a> {
     }
 }
 
-/// A table under its heads. Where a screen is narrow, it scrolls by itself.
+/// Renders a table with column headers. On narrow screens it scrolls horizontally.
 pub(crate) fn table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>]) -> Markup {
     render_table(columns, rows, "")
 }
 
-/// The same for rows that are read one by one, such as entries and events: where a screen is narrow, each stands by itself.
+/// Renders a table of rows that are read individually, such as entries and events. On narrow screens each row
+/// becomes its own block.
 pub(crate) fn list(columns: &[TableColumn<'_>], rows: &[Vec<Markup>]) -> Markup {
     render_table(columns, rows, "rows")
 }
@@ -190,7 +193,7 @@ fn render_table(columns: &[TableColumn<'_>], rows: &[Vec<Markup>], class: &str) 
     }
 }
 
-/// A few figures, each under its name, large.
+/// Renders a few labelled key metrics in large type.
 pub(crate) fn items(items: &[(&str, Markup)]) -> Markup {
     html! {
         dl.figures { @for (name, value) in items {
@@ -199,7 +202,7 @@ pub(crate) fn items(items: &[(&str, Markup)]) -> Markup {
     }
 }
 
-/// Whether a word of a figure is too long to be written large: amounts of many millions.
+/// Returns whether a value contains a number too long for large type, such as an amount of many millions.
 fn is_long(value: &Markup) -> bool {
     const LARGE_CHARS_MAX: usize = 15;
     value
@@ -208,17 +211,17 @@ fn is_long(value: &Markup) -> bool {
         .any(|token| token.len() > LARGE_CHARS_MAX && token.starts_with(|character: char| character.is_ascii_digit() || character == '-'))
 }
 
-/// What can be done here: each under its name, which opens its form.
+/// Renders the available actions. Each action's name expands to its form.
 pub(crate) fn content(content: &Markup) -> Markup {
     html! { div.acts { (content) } }
 }
 
-/// Something that cannot be undone by a click: its name opens the button that does it.
+/// Renders an irreversible action behind a confirmation: its name expands to the button that performs it.
 pub(crate) fn confirmation(name: &str, form: &Markup) -> Markup {
     html! { details.sure { summary { (name) } (form) } }
 }
 
-/// How a message is meant.
+/// The severity of a message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Severity {
     Success,
@@ -226,7 +229,7 @@ pub(crate) enum Severity {
     Error,
 }
 
-/// Something to be read before all else.
+/// Renders a prominent message.
 pub(crate) fn message(severity: Severity, text: &Markup) -> Markup {
     let class = match severity {
         Severity::Success => "message good",

@@ -1,25 +1,26 @@
-//! The console: web pages that every node serves, for operators and for bank staff.
+//! The console: web pages that every node serves to operators and bank staff.
 //!
-//! Pages are made on the server, one request a page: [`routes`] has them all, under `/console/`. What they need of the place
-//! where they run is [`Host`]: a node of a cluster, or a ledger in this process ([`Embedded`]). They read and write through
-//! [`fen_connection::Connection`], as the person who is logged in, so that there is one check of who may do what, and it is not here.
+//! Pages are rendered on the server, one request per page. [`routes`] returns all of them, under `/console/`.
+//! They access their environment through [`Host`]: either a cluster node or an in-process ledger
+//! ([`Embedded`]). They read and write through [`fen_connection::Connection`] as the logged-in user, so
+//! authorisation happens in one place, outside the console.
 //!
-//! | where | what |
+//! | module | purpose |
 //! |---|---|
-//! | `entrance` | who asks: by the connection, by a token, by a one-time link; forms that only this console can send |
-//! | `session`, `posted` | what a page needs of who asks; a form that they sent |
-//! | `layout`, `menu`, `charts` | the frame of a page, tables, forms, figures; pictures as SVG |
-//! | `words` | all that people read, in one table |
-//! | `names` | the names of customers, put into every page |
-//! | `jobs`, `seen` | what somebody does at the bank, and whom they looked at lately: for the start page |
-//! | `asking`, `sums` | questions for the books; sums over all accounts, kept for a while |
-//! | `fault` | how a fault becomes a page that says what to do |
-//! | `operators` | the cluster: what is wrong, nodes and shards, events |
+//! | `auth` | authentication by connection, token or one-time link; CSRF protection |
+//! | `session`, `posted` | the user's session; a submitted form |
+//! | `layout`, `menu`, `charts` | page layout, tables, forms and metrics; SVG charts |
+//! | `i18n` | all user-facing text, in one table |
+//! | `names` | inserts customer names into every page |
+//! | `jobs`, `recent_customers` | the user's job and recently viewed customers, for the start page |
+//! | `query`, `sum_cache` | ledger queries; cached totals over all accounts |
+//! | `error` | renders an error as a page with a remedy |
+//! | `operators` | the cluster: problems, nodes and shards, events |
 //! | `staff` | the bank: customers, accounts, loans, payment files, day-end, portfolio |
 //!
-//! **Invariants.** Text from outside stays text, as templates escape it. Nothing is loaded from elsewhere, and no page runs
-//! a script but `live.js`; all works without it. A form is taken with its token only, and its id makes a second sending of
-//! it do nothing.
+//! **Invariants.** Templates escape all untrusted text. Nothing is loaded from other origins, and no page
+//! runs any script except `live.js`; everything works without it. A form is accepted only with its token, and
+//! its id makes resubmission a no-op.
 
 mod query;
 mod charts;
@@ -62,17 +63,18 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::TcpListener;
 
-/// The longest form, which may hold a payment file. Longer files go by `fen batch submit`.
+/// The maximum size of a form, which may contain a payment file. Larger files are submitted with
+/// `fen batch submit`.
 const FORM_BYTES_MAX: usize = 48 << 20;
 
-/// After a connection that could not be taken.
+/// The delay after a failed accept.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 const STYLE: &str = include_str!("assets/style.css");
 const ICON: &str = include_str!("assets/icon.svg");
 const LIVE: &str = include_str!("assets/live.js");
 
-/// All pages of the console, under `/console/`.
+/// Returns all pages of the console, under `/console/`.
 pub fn routes(host: Arc<dyn Host>, logins: Arc<Logins>) -> Router {
     staff::clean_up_uploads(&host);
     let (sums, lookups, recent_customers, done_forms) = Default::default();
@@ -92,24 +94,24 @@ pub fn routes(host: Arc<dyn Host>, logins: Arc<Logins>) -> Router {
         .with_state(site)
 }
 
-/// Serves pages until it is dropped. Browsers speak HTTP/1 where there is no TLS.
+/// Serves pages until the future is dropped. Without TLS, browsers use HTTP/1.
 pub async fn serve(listener: TcpListener, pages: Router) -> Infallible {
     let mut protocol = http1::Builder::new();
     protocol.timer(TokioTimer::new());
     loop {
         let Ok((stream, _from)) = listener.accept().await else {
-            // As where too many files are open.
+            // For example, too many open files.
             tokio::time::sleep(ACCEPT_PAUSE).await;
             continue;
         };
         let pages = TowerToHyperService::new(pages.clone());
         let connection = protocol.serve_connection(TokioIo::new(stream), pages);
-        // However it ends, the browser asks again.
+        // However the connection ends, the browser retries.
         tokio::spawn(async move { drop(connection.await) });
     }
 }
 
-/// What all pages share; its address changes with the release.
+/// Serves a static asset shared by all pages. Its URL changes with each release.
 fn asset(content_type: &'static str, text: &'static str) -> impl IntoResponse {
     let cache_control = HeaderValue::from_static("public, max-age=86400");
     let no_sniff = HeaderValue::from_static("nosniff");

@@ -1,5 +1,5 @@
-//! One-time links, and who has followed one. Kept in memory. The nodes of a cluster tell each other of logins, so that they outlast
-//! the node on which somebody logged in.
+//! One-time links and the logins created from them, held in memory. Cluster nodes replicate logins to each
+//! other, so that a login outlives the node that created it.
 
 use crate::cookies::hex;
 use serde::{Deserialize, Serialize};
@@ -9,55 +9,55 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use uuid::Uuid;
 
-/// A link that nobody has followed ends after this.
+/// The lifetime of an unused link.
 const LINK_LIFETIME: Duration = Duration::from_hours(1);
-/// Who has followed one is logged in for so long.
+/// The lifetime of a login.
 const LOGIN_LIFETIME: Duration = Duration::from_hours(12);
-/// What no node knows is not asked for again so soon.
+/// How long a login that no node knows is cached as unknown.
 const UNKNOWN_CACHE_TTL: Duration = Duration::from_secs(10);
-/// Links and logins at once; more push out those that end first.
+/// The maximum number of links, and of logins. Beyond that, those that expire first are evicted.
 const ENTRIES_MAX: usize = 4_096;
 
-/// A login as nodes tell it each other: by a hash from which nobody can log in.
+/// A login as replicated between nodes. It is identified by a hash, which cannot be used to log in.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct Login {
     hash: String,
-    /// Who is logged in; nobody any more where it has ended.
+    /// The logged-in principal; `None` if the login has ended.
     pub who: Option<String>,
-    /// The certificate of the link's holder: the login ends with it.
+    /// The certificate of the link's holder. The login is valid only as long as the certificate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub certificate: Option<String>,
-    /// For so many seconds.
+    /// The remaining lifetime in seconds.
     seconds: u64,
 }
 
-/// What is known of a login.
+/// The local state of a login.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum LoginState {
     Active(Holder),
     Ended,
-    /// Another node may know it.
+    /// Unknown here; another node may know it.
     Unknown,
 }
 
-/// See the module.
+/// The store of links and logins. See the module documentation.
 #[derive(Default)]
 pub struct Logins {
     links: Mutex<StoredLogins>,
     logins: Mutex<StoredLogins>,
 }
 
-/// Somebody who has a link or has followed one.
+/// The holder of a link or login.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Holder {
-    /// As the cluster names them; empty where nobody is named.
+    /// The principal's name in the cluster; empty if anonymous.
     pub(crate) principal: String,
-    /// The certificate by which the link was asked for.
+    /// The certificate with which the link was requested.
     pub(crate) certificate: Option<String>,
 }
 
-/// By the hash of what a browser shows, so that no comparison tells anything by its time. Nobody stands for what has ended before
-/// its time, so that it does not come back from elsewhere.
+/// Entries keyed by the hash of the browser's secret, so that comparisons leak nothing through timing. An
+/// entry without a holder is a tombstone for a login that ended early, so that another node cannot revive it.
 #[derive(Default)]
 struct StoredLogins(HashMap<String, (Option<Holder>, Instant)>);
 
@@ -102,23 +102,25 @@ fn locked(store: &Mutex<StoredLogins>) -> std::sync::MutexGuard<'_, StoredLogins
 }
 
 impl Logins {
-    /// A link for somebody, which logs in one browser, once: a path on this console. Nobody is named where `who` is empty.
+    /// Creates a link that logs in one browser, once, and returns its path on this console. The login is
+    /// anonymous if `principal` is empty.
     pub fn link(&self, state_of: &str) -> String {
         self.link_with_certificate(state_of, None)
     }
 
-    /// The same for the holder of a certificate, with which link and login end.
+    /// Creates a link for the holder of a certificate. The link and the login are valid only as long as the
+    /// certificate.
     pub fn link_with_certificate(&self, state_of: &str, certificate: Option<&str>) -> String {
         let holder = Holder { principal: state_of.to_owned(), certificate: certificate.map(str::to_owned) };
         format!("/console/login/{}", locked(&self.links).add(holder, LINK_LIFETIME))
     }
 
-    /// Whose link this is, if it can be followed.
+    /// Returns the holder of a link, if the link is still valid.
     pub(crate) fn holder_of_link(&self, secret: &str) -> Option<Holder> {
         locked(&self.links).lookup(&hash(secret))?.holder()
     }
 
-    /// Follows a link; what the browser shows from then on, and what other nodes hear of it.
+    /// Redeems a link. Returns the browser's session secret and the login to replicate to other nodes.
     pub(crate) fn redeem(&self, secret: &str) -> Option<(String, Login)> {
         let mut links = locked(&self.links);
         let link = hash(secret);
@@ -130,7 +132,7 @@ impl Logins {
         Some((session_secret, login))
     }
 
-    /// Who is logged in by this.
+    /// Returns the state of the login with this session secret.
     pub(crate) fn state_of(&self, session_secret: &str) -> LoginState {
         match locked(&self.logins).lookup(&hash(session_secret)) {
             Some(login) => login.holder().map_or(LoginState::Ended, LoginState::Active),
@@ -138,7 +140,7 @@ impl Logins {
         }
     }
 
-    /// Logs out; what other nodes hear of it.
+    /// Logs out, and returns the update to replicate to other nodes.
     pub(crate) fn end(&self, session_secret: &str) -> Option<Login> {
         let (mut logins, hash) = (locked(&self.logins), hash(session_secret));
         let (holder, _) = logins.0.get_mut(&hash)?;
@@ -146,22 +148,22 @@ impl Logins {
         logins.lookup(&hash)
     }
 
-    /// By what other nodes know a login.
+    /// Returns the hash by which other nodes identify a login.
     pub(crate) fn hash_of(session_secret: &str) -> String {
         hash(session_secret)
     }
 
-    /// No node knows this login.
+    /// Records that no node knows this login.
     pub(crate) fn mark_unknown(&self, session_secret: &str) {
         locked(&self.logins).insert(hash(session_secret), None, UNKNOWN_CACHE_TTL);
     }
 
-    /// What is known here of a login, for another node.
+    /// Returns the local state of a login, for another node.
     pub fn lookup(&self, hash: &str) -> Option<Login> {
         locked(&self.logins).lookup(hash)
     }
 
-    /// Another node tells of a login. One that has ended stays so.
+    /// Applies a login replicated from another node. A login that has ended stays ended.
     pub fn apply_replicated(&self, login: &Login) {
         let mut logins = locked(&self.logins);
         let has_ended = logins.lookup(&login.hash).is_some_and(|known| known.who.is_none());

@@ -1,17 +1,17 @@
-//! The menu: the pages that somebody may open.
+//! The menu, which lists the pages that the user may open.
 
 use crate::session::Session;
 use crate::i18n::MessageCatalog;
 use fen_access::role::Permission;
 use maud::{Markup, html};
 
-/// A page in the menu.
+/// A menu entry.
 struct MenuEntry {
-    /// Under which head it stands.
+    /// The group that contains the entry.
     group: MenuGroup,
     path: &'static str,
     name: fn(&MessageCatalog) -> &'static str,
-    /// Who has it not does not see it there.
+    /// The permission required to see the entry.
     permission: Permission,
 }
 
@@ -26,10 +26,10 @@ impl MenuEntry {
     }
 }
 
-/// The heads of the menu.
+/// The groups of the menu.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum MenuGroup {
-    /// Without a head.
+    /// Shown without a heading.
     Start,
     Operations,
     Customers,
@@ -51,11 +51,11 @@ impl MenuGroup {
     }
 }
 
-/// What a ledger in a directory has not.
+/// Pages that are not available for an embedded ledger.
 const CLUSTER_ONLY_PATHS: [&str; 5] =
     ["/console/cluster", "/console/nodes", "/console/events", "/console/proposals", "/console/audit"];
 
-/// All pages in the menu, in its order.
+/// All menu entries, in display order.
 const ENTRIES: [MenuEntry; 12] = [
     MenuEntry::new(MenuGroup::Start, "/console/", |messages| messages.frame.home, Permission::Anyone),
     MenuEntry::new(
@@ -127,7 +127,7 @@ pub(crate) fn menu(session: &Session) -> Markup {
     }
 }
 
-/// Whether a page is the entry's, or below it.
+/// Returns whether `path` is the entry's page or one of its subpages.
 fn is_current(entry: &MenuEntry, path: &str) -> bool {
     let suffix = path.strip_prefix(entry.path);
     suffix.is_some_and(|rest| rest.is_empty() || (entry.path != "/console/" && rest.starts_with('/')))

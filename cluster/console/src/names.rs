@@ -1,9 +1,11 @@
-//! Names beside the numbers of customers, on every page.
+//! Adds customer names next to customer numbers on every page.
 //!
-//! Pages are made with numbers, and a mark where a name belongs. Before a page is sent, all names on it are asked for by one question, as the
-//! person who reads it: so no page needs to know of names, and who may not see them sees numbers.
+//! Pages are rendered with numbers and a placeholder where each name belongs. Before a page is sent, all of
+//! its names are fetched in one query with the viewer's permissions. Pages therefore need no knowledge of
+//! names, and users who may not see names see only numbers.
 //!
-//! **Invariants.** A mark is a comment that only this module writes, since templates escape text. What has no name, or no answer, shows nothing.
+//! **Invariants.** A placeholder is an HTML comment that only this module can emit, because templates escape
+//! text. If a customer has no name or the query fails, the placeholder renders as nothing.
 
 use crate::session::Session;
 use axum::body::{Body, to_bytes};
@@ -16,18 +18,18 @@ use std::collections::{BTreeSet, HashMap};
 const PLACEHOLDER_START: &str = "<!--customer ";
 const PLACEHOLDER_END: &str = "-->";
 
-/// Where a customer's name belongs.
+/// Returns the placeholder for a customer's name.
 pub(crate) fn name_of(customer: u64) -> Markup {
     PreEscaped(format!("{PLACEHOLDER_START}{customer}{PLACEHOLDER_END}"))
 }
 
-/// The numbers in a page's marks.
+/// Returns the customer numbers in a page's placeholders.
 fn placeholder_customers(page: &str) -> BTreeSet<u64> {
     let placeholders = page.split(PLACEHOLDER_START).skip(1).filter_map(|rest| rest.split_once(PLACEHOLDER_END));
     placeholders.filter_map(|(number, _)| number.parse().ok()).collect()
 }
 
-/// A page with these names in the places of its marks.
+/// Replaces a page's placeholders with these names.
 fn replace_placeholders(page: &str, names: &HashMap<u64, String>) -> String {
     let mut parts = page.split(PLACEHOLDER_START);
     let mut out = parts.next().unwrap_or_default().to_owned();
@@ -41,7 +43,7 @@ fn replace_placeholders(page: &str, names: &HashMap<u64, String>) -> String {
     out
 }
 
-/// Puts the names into a page.
+/// Inserts customer names into an HTML response.
 pub(crate) async fn fill(session: &Session, response: Response) -> Response {
     let content_type = response.headers().get(header::CONTENT_TYPE).and_then(|content_type| content_type.to_str().ok());
     if !content_type.is_some_and(|content_type| content_type.starts_with("text/html")) || !session.may(Permission::ReadCustomers) {

@@ -1,6 +1,7 @@
-//! The cluster: what is wrong and what to do, nodes and shards, events.
+//! Operator pages: problems and their remedies, nodes and shards, and events.
 //!
-//! What is wrong is found by [`fen_api::troubles`], as for `fen cluster status`; changes are asked for as the commands ask.
+//! Problems are detected by [`fen_api::troubles`], as in `fen cluster status`. Changes use the same requests
+//! as the CLI commands.
 
 mod changes;
 mod events;
@@ -15,7 +16,7 @@ use crate::route::{get, post};
 use crate::session::Site;
 use axum::Router;
 
-/// Their pages.
+/// Returns the routes of the operator pages.
 pub(crate) fn routes() -> Router<Site> {
     Router::new()
         .route("/console/cluster", get(overview::page))

@@ -1,4 +1,4 @@
-//! A form that was sent from a page of this console, and what the page after it says.
+//! Forms submitted from console pages, and the flash message shown on the next page.
 
 use crate::cookies::{FLASH_COOKIE, hex, set_cookie};
 use crate::submitted_forms::FormState;
@@ -12,42 +12,43 @@ use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::BoxFuture;
 use uuid::Uuid;
 
-/// The longest word to the next page: browsers keep 4 KiB.
+/// The maximum length of a flash message. Browsers limit a cookie to 4 KiB.
 const FLASH_BYTES_MAX: usize = 1_500;
 
-/// The fields of a form, with who sent it. Extracted, it has borne its token: a handler that takes it needs no other check
-/// against foreign sites. Every handler of a POST takes it.
+/// A form's fields and the session that submitted it. Extraction verifies the token, so a handler that takes
+/// this type needs no other CSRF check. Every POST handler takes it.
 pub(crate) struct PostedForm {
     pub(crate) session: Session,
     fields: Vec<(String, String)>,
     files: Vec<Upload>,
 }
 
-/// A file that was sent with a form.
+/// A file uploaded with a form.
 #[derive(Clone, Debug)]
 pub(crate) struct Upload {
-    /// The field.
+    /// The name of the form field.
     field: String,
-    /// As the sender calls it.
+    /// The file name given by the client.
     pub(crate) name: String,
     pub(crate) bytes: Bytes,
 }
 
 impl PostedForm {
-    /// A field, without the blanks around it; empty where there is none.
+    /// Returns a field's trimmed value, or an empty string if the field is absent.
     pub(crate) fn text(&self, name: &str) -> &str {
         self.fields.iter().find(|(key, _)| key == name).map_or("", |(_, value)| value.trim())
     }
 
-    /// All fields as they were sent.
+    /// Returns all fields as submitted.
     pub(crate) fn raw_fields(&self) -> impl Iterator<Item = (&str, &str)> {
         self.fields.iter().map(|(name, value)| (name.as_str(), value.as_str()))
     }
 
-    /// The id that the page gave this form: a write that bears it is done once, however often the form is sent.
+    /// Returns the id that the page assigned to this form. It is an idempotency key: a write with this id is
+    /// applied once, however often the form is submitted.
     ///
     /// # Errors
-    /// The form has none.
+    /// Returns an error if the form has no id.
     pub(crate) fn id(&self) -> Result<u128, Error> {
         let id: Option<Uuid> = self.text("id").parse().ok();
         id.map(|id| id.as_u128())
@@ -55,10 +56,11 @@ impl PostedForm {
             .ok_or_else(|| Error::bad_request(MessageCatalog::current().errors.no_id))
     }
 
-    /// The page after a form that was done before, if this one was. For what it sets and the books know by no id: somebody may have changed it since.
+    /// Returns the follow-up page if this form was already processed. Used for settings that the ledger does
+    /// not deduplicate by id, and that another user may have changed since.
     ///
     /// # Errors
-    /// It has no id, or its page is so old that nobody knows.
+    /// Returns an error if the form has no id, or is too old for its state to be known.
     pub(crate) fn already_processed(&self, return_path: &str) -> Result<Option<Response>, Error> {
         let messages = MessageCatalog::current();
         match self.session.done_forms.state(&self.session.principal, self.id()?) {
@@ -68,26 +70,26 @@ impl PostedForm {
         }
     }
 
-    /// It is done now: see [`PostedForm::was_done`].
+    /// Marks the form as processed: see [`PostedForm::already_processed`].
     pub(crate) fn mark_processed(&self) {
         if let Ok(form) = self.id() {
             self.session.done_forms.record(&self.session.principal, form);
         }
     }
 
-    /// A number.
+    /// Parses a field as a number.
     ///
     /// # Errors
-    /// It is none.
+    /// Returns an error if the field is not a number.
     pub(crate) fn number<N: std::str::FromStr>(&self, name: &str) -> Result<N, Error> {
         let text = self.text(name);
         text.parse().map_err(|_| Error::bad_request(format!("{name}: '{text}' is no whole number")))
     }
 
-    /// All numbers under one name, as from boxes that were ticked.
+    /// Parses all fields with this name as numbers, as sent by checkboxes.
     ///
     /// # Errors
-    /// One is none.
+    /// Returns an error if any value is not a number.
     pub(crate) fn numbers<N: std::str::FromStr>(&self, name: &str) -> Result<Vec<N>, Error> {
         let texts = self.fields.iter().filter(|(key, _)| key == name).map(|(_, value)| value.trim());
         let number = |text: &str| {
@@ -96,18 +98,19 @@ impl PostedForm {
         texts.map(number).collect()
     }
 
-    /// A file, where one was chosen.
+    /// Returns an uploaded file, if one was selected.
     pub(crate) fn file(&self, name: &str) -> Option<&Upload> {
         self.files.iter().find(|file| file.field == name && !file.name.is_empty())
     }
 
-    /// The fields of a plain form. Who sent it is not looked at.
+    /// Parses the fields of a URL-encoded form without checking the sender.
     pub(crate) async fn fields(request: Request) -> Result<Vec<(String, String)>, Error> {
         let fields = Form::<Vec<(String, String)>>::from_request(request, &()).await;
         fields.map(|Form(fields)| fields).map_err(|error| Error::bad_request(error.to_string()))
     }
 
-    /// Reads it, and checks its token. Boxed, as every form's handler would have a copy of it otherwise.
+    /// Parses the form and verifies its token. The future is boxed so that its code is not duplicated in
+    /// every form handler.
     pub(crate) fn of(request: Request) -> BoxFuture<'static, Result<Self, Error>> {
         Box::pin(Self::read(request))
     }
@@ -152,7 +155,8 @@ impl<S: Sync> FromRequest<S> for PostedForm {
     }
 }
 
-/// After something was done: goes to a page, which says it at its top. A reload of that page does nothing again.
+/// Redirects after a successful action to a page that shows a flash message at the top. Reloading that page
+/// does not repeat the action.
 pub(crate) fn redirect_with_flash(session: &Session, to: &str, flash: &str) -> Response {
     session.sums.invalidate(&session.principal);
     let mut response = Redirect::to(to).into_response();

@@ -1,7 +1,7 @@
-//! Questions for the books, on threads that may wait.
+//! Runs ledger queries on blocking threads.
 //!
-//! Pages ask dozens of questions, each with an answer of its own kind. What carries them does not know the kind: the machinery of
-//! threads and tasks would be compiled for each of them otherwise.
+//! Pages run dozens of queries, each with its own result type. The result type is erased, because otherwise
+//! the thread and task machinery would be monomorphized for each query.
 
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, with_language_sync};
@@ -9,25 +9,25 @@ use fen_connection::{ConnectionError, Connection};
 use std::any::Any;
 use std::sync::Arc;
 
-/// What the books are asked.
+/// A type-erased ledger query.
 pub(crate) type Query = Box<dyn FnOnce(&dyn Connection) -> Result<Box<dyn Any + Send>, ConnectionError> + Send>;
 
-/// A question without the kind of its answer.
+/// Erases the result type of a query.
 pub(crate) fn erase_query<T: Send + 'static>(
     run: impl FnOnce(&dyn Connection) -> Result<T, ConnectionError> + Send + 'static,
 ) -> Query {
     Box::new(move |books| Ok(Box::new(run(books)?)))
 }
 
-/// The answer to a [`question`] of this kind.
+/// Downcasts the result of a [`erase_query`] to its original type.
 pub(crate) fn result<T: 'static>(result: Box<dyn Any + Send>) -> T {
     *result.downcast().expect("an answer is of its question's kind")
 }
 
-/// Asks it.
+/// Runs a query on a blocking thread.
 ///
 /// # Errors
-/// The page that says why there is no answer.
+/// Returns the error page that explains the failure.
 pub(crate) async fn run_query(
     books: Arc<dyn Connection>,
     query: Query,

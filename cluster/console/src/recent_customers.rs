@@ -1,19 +1,19 @@
-//! Customers whom somebody has looked at lately, for the start page. Kept in the memory of this process.
+//! Each user's recently viewed customers, for the start page. Held in this process's memory.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::{Mutex, PoisonError};
 
-/// Customers of each person.
+/// The maximum number of customers per user.
 const RECENT_MAX: usize = 10;
-/// People; of more, the memory begins anew.
+/// The maximum number of users. Beyond that, the store is cleared.
 const USERS_MAX: usize = 10_000;
 
-/// See the module.
+/// The recently viewed customers of all users. See the module documentation.
 #[derive(Default)]
 pub(crate) struct RecentCustomers(Mutex<HashMap<String, VecDeque<u64>>>);
 
 impl RecentCustomers {
-    /// Somebody looks at a customer.
+    /// Records that a user viewed a customer.
     pub(crate) fn record(&self, principal: &str, customer: u64) {
         let mut all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if all.len() >= USERS_MAX && !all.contains_key(principal) {
@@ -25,7 +25,7 @@ impl RecentCustomers {
         recent.truncate(RECENT_MAX);
     }
 
-    /// The latest first.
+    /// Returns a user's recently viewed customers, most recent first.
     pub(crate) fn for_user(&self, principal: &str) -> Vec<u64> {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         all.get(principal).map(|recent| recent.iter().copied().collect()).unwrap_or_default()

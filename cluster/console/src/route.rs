@@ -1,5 +1,5 @@
-//! Routes that do not know the types of their handlers: all that lies between a request and a page would be compiled for each of them
-//! otherwise.
+//! Type-erased routes. Without erasure, the entire request pipeline would be compiled separately for each
+//! handler.
 
 use crate::session::Site;
 use axum::extract::Request;
@@ -9,7 +9,7 @@ use axum::routing::{self, MethodRouter};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
 
-/// A handler without its type.
+/// A type-erased handler.
 #[derive(Clone)]
 struct ErasedHandler(Arc<dyn Fn(Request, Site) -> BoxFuture<'static, Response> + Send + Sync>);
 
@@ -25,14 +25,14 @@ fn erase<T>(handler: impl Handler<T, Site, Future = BoxFuture<'static, Response>
     ErasedHandler(Arc::new(move |request, site| handler.clone().call(request, site)))
 }
 
-/// A page.
+/// Creates a GET route for a page.
 pub(crate) fn get<T>(
     handler: impl Handler<T, Site, Future = BoxFuture<'static, Response>>,
 ) -> MethodRouter<Site> {
     routing::get(erase(handler))
 }
 
-/// What a form is sent to.
+/// Creates a POST route for a form.
 pub(crate) fn post<T>(
     handler: impl Handler<T, Site, Future = BoxFuture<'static, Response>>,
 ) -> MethodRouter<Site> {

@@ -1,6 +1,6 @@
-//! Somebody who is logged in, and what a page needs of them.
+//! The session of a logged-in user, with everything that a page needs.
 //!
-//! A [`Session`] is an extractor for every handler:
+//! Any handler can take a [`Session`] as an extractor:
 //!
 //! ```ignore
 //! async fn account(session: Session, Path(id): Path<String>) -> Result<Markup, Fault> {
@@ -29,10 +29,10 @@ use sha2::{Digest, Sha256};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// How long it is taken from memory who did something.
+/// How long a lookup of who performed an operation is cached.
 const LOOKUP_CACHE_TTL: Duration = Duration::from_mins(10);
 
-/// The place where the console runs, and who has logged in there.
+/// The console's shared state: its host and the current logins.
 #[derive(Clone)]
 pub(crate) struct Site {
     pub(crate) host: Arc<dyn Host>,
@@ -43,53 +43,54 @@ pub(crate) struct Site {
     pub(crate) done_forms: Arc<SubmittedForms>,
 }
 
-/// Somebody who is logged in, for as long as a request takes.
+/// A logged-in user, for the duration of one request.
 #[derive(Clone)]
 pub(crate) struct Session {
-    /// As the cluster names them, `person/clerk-1`; empty where nobody is named.
+    /// The principal's name in the cluster, such as `person/clerk-1`; empty if anonymous.
     pub(crate) principal: String,
-    /// The books, as they may use them. Calls block: see [`Session::ask`].
+    /// The ledger connection, with the user's permissions. Calls block: see [`Session::ask`].
     pub(crate) books: Arc<dyn Connection>,
-    /// The customer file, as they may use it; see [`Session::ask_customers`].
+    /// The customer file, with the user's permissions; see [`Session::query_customers`].
     pub(crate) customers: Option<Arc<dyn CustomerFile>>,
-    /// The cluster, as they may run it; `None` on a ledger in this process.
+    /// The cluster client, with the user's permissions; `None` for an embedded ledger.
     pub(crate) cluster: Option<Client>,
     pub(crate) host: Arc<dyn Host>,
-    /// Sums over all accounts: see [`Session::sum`].
+    /// Cached totals over all accounts: see [`Session::sum`].
     pub(crate) sums: Arc<PageSums>,
-    /// What is looked up for one page: see [`Session::told_later`].
+    /// Cached lookups for individual pages: see [`Session::slow_lookup`].
     pub(crate) lookups: Arc<PageSums>,
-    /// Whom they have looked at lately.
+    /// Recently viewed customers.
     pub(crate) recent_customers: Arc<RecentCustomers>,
-    /// See [`PostedForm::was_done`](crate::posted::PostedForm::was_done).
+    /// See [`PostedForm::already_processed`](crate::posted::PostedForm::already_processed).
     pub(crate) done_forms: Arc<SubmittedForms>,
     /// See [`Session::may`].
     pub(crate) permissions: Permissions,
-    /// The secret of the browser's forms.
+    /// The browser's secret for form tokens.
     pub(crate) form_secret: Arc<str>,
-    /// What the page before has to say.
+    /// The flash message from the previous page.
     pub(crate) flash: Option<String>,
     /// The path of this page.
     pub(crate) path: String,
-    /// See [`Session::words`].
+    /// See [`Session::messages`].
     pub(crate) messages: &'static MessageCatalog,
 }
 
 impl Session {
-    /// Whether it is offered to them. What is done is judged where it is done.
+    /// Returns whether the console offers this to the user. Each operation is authorised where it is
+    /// executed.
     pub(crate) fn may(&self, permission: Permission) -> bool {
         self.permissions.has(permission)
     }
 
-    /// The words of their language.
+    /// Returns the messages in the user's language.
     pub(crate) fn messages(&self) -> &'static MessageCatalog {
         self.messages
     }
 
-    /// Asks the books something, on a thread that may wait.
+    /// Runs a ledger query on a blocking thread.
     ///
     /// # Errors
-    /// The page that says why there is no answer.
+    /// Returns the error page if the query fails.
     pub(crate) async fn query<T: Send + 'static>(
         &self,
         query: impl FnOnce(&dyn Connection) -> Result<T, ConnectionError> + Send + 'static,
@@ -97,10 +98,10 @@ impl Session {
         query::run_query(self.books.clone(), query::erase_query(query)).await.map(query::result)
     }
 
-    /// Asks the customer file, on a thread that may wait; `None` where there is none.
+    /// Runs a customer file query on a blocking thread. Returns `None` if there is no customer file.
     ///
     /// # Errors
-    /// The page that says why there is no answer.
+    /// Returns the error page if the query fails.
     pub(crate) async fn query_customers<T: Send + 'static>(
         &self,
         query: impl FnOnce(&dyn CustomerFile) -> Result<T, ConnectionError> + Send + 'static,
@@ -109,10 +110,10 @@ impl Session {
         self.query(move |_books| query(&*file)).await.map(Some)
     }
 
-    /// What the books answer to a question that goes through all accounts or loans; `name` is the question's own.
+    /// Runs and caches a query that scans all accounts or loans. `name` identifies the query in the cache.
     ///
     /// # Errors
-    /// The page that says why there is no answer.
+    /// Returns the error page if the query fails.
     pub(crate) async fn sum<T: Send + Sync + 'static>(
         &self,
         name: impl Into<String>,
@@ -124,11 +125,11 @@ impl Session {
         self.sums.get_or_calculate(&self.books, key, (validity, WAIT_TIMEOUT), compute).await.map(CachedSum::downcast)
     }
 
-    /// The same for a question about one thing that history may answer slowly: such answers take no sum's place. `begun` is when the rest of
-    /// the page was: where the machine has much to do, it waits longer.
+    /// Runs and caches a potentially slow history lookup for a single item. These results never evict cached
+    /// totals. `started_at` is when the page started rendering; the timeout grows when the machine is busy.
     ///
     /// # Errors
-    /// See above.
+    /// Returns the error page if the query fails.
     pub(crate) async fn slow_lookup<T: Send + Sync + 'static>(
         &self,
         (name, started_at): (String, Instant),
@@ -139,7 +140,7 @@ impl Session {
         self.lookups.get_or_calculate(&self.books, (self.principal.clone(), name), validity, compute).await.map(CachedSum::downcast)
     }
 
-    /// What a form of this session bears.
+    /// Returns the CSRF token for this session's forms.
     pub(crate) fn token(&self) -> String {
         let mut hasher = Sha256::new();
         for part in [&*self.form_secret, "\n", &self.principal] {

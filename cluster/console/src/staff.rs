@@ -1,7 +1,7 @@
-//! The bank: what clerks, loan officers and managers do.
+//! Pages for bank staff: tellers, loan officers and managers.
 //!
-//! Each page is a function from what the books answer to markup, and each form an order of `fen exec` that bears the form's id. What
-//! commands do too is `fen-workflows`'s.
+//! Each page is a function from ledger query results to markup, and each form is a `fen exec` command that
+//! uses the form's id. Logic shared with CLI commands lives in `fen-workflows`.
 
 mod access;
 mod account;
@@ -36,7 +36,7 @@ use crate::route::{get, post};
 use crate::session::Site;
 use axum::{Extension, Router};
 
-/// Their pages.
+/// Returns the routes of the staff pages.
 pub(crate) fn routes() -> Router<Site> {
     Router::new()
         .route("/console", get(home::page))

@@ -1,16 +1,18 @@
-//! Forms that were done and set what bears no id in the books, as a limit: sent again, as by a tab that is restored, one would bring back what
-//! others have changed since. Kept in the memory of this process.
+//! Remembers submitted forms that set something without an id in the ledger, such as a limit. Resubmitting
+//! one, for example from a restored tab, would overwrite later changes by other users. The set is kept in
+//! this process's memory.
 //!
-//! **Limit.** Several nodes do not tell each other: a form that was done by one is done by another as well.
+//! **Limit.** Nodes do not share this set, so a form that one node has processed can be processed again by
+//! another.
 
 use std::collections::{HashSet, VecDeque};
 use std::sync::{Mutex, PoisonError};
 use uuid::Uuid;
 
-/// Forms that are remembered, the latest last.
+/// Maximum number of remembered forms. The most recent is last.
 const FORMS_MAX: usize = 65_536;
 
-/// Who sent a form, and its id.
+/// A form's sender and id.
 type SentForm = (String, u128);
 
 #[derive(Default)]
@@ -19,9 +21,9 @@ struct Forms {
     order: VecDeque<SentForm>,
 }
 
-/// See the module.
+/// The set of processed forms. See the module documentation.
 pub(crate) struct SubmittedForms {
-    /// An id of the moment from which on all are known.
+    /// A time-ordered id that marks when tracking started.
     since: Uuid,
     forms: Mutex<Forms>,
 }
@@ -32,12 +34,12 @@ impl Default for SubmittedForms {
     }
 }
 
-/// What is known of a form.
+/// The known state of a form.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum FormState {
     New,
     Done,
-    /// Its page is older than this memory: nobody knows.
+    /// The form's page predates tracking, so its state is unknown.
     Unknown,
 }
 
@@ -48,7 +50,7 @@ impl SubmittedForms {
             forms.done.contains(&(principal.to_owned(), form))
         };
         let page = Uuid::from_u128(form);
-        // Pages give ids of this version, which begin with their time.
+        // Pages issue version 7 UUIDs, which start with their timestamp.
         let is_older = page.get_version_num() == 7 && page < self.since;
         match (is_done, is_older) {
             (true, _) => FormState::Done,

@@ -1,7 +1,9 @@
-//! What goes through all accounts or loans, kept for a while: on a large book it takes some tenths of a second.
+//! A cache for aggregates over all accounts or loans, which take a few hundred milliseconds on a large
+//! ledger.
 //!
-//! No page waits longer for it than [`PATIENCE`]. It shows what there was before, or says that it is being added up, and takes the new
-//! figures in as soon as they are there. What somebody has done in this console is in every sum that they are shown as new.
+//! No page waits longer than [`WAIT_TIMEOUT`] for an aggregate. It shows the previous value or a notice that
+//! the calculation is running, and loads the new value as soon as it is ready. An aggregate that is shown to
+//! a user as current includes everything that user has done in this console.
 
 use crate::query;
 use crate::error::Error;
@@ -12,62 +14,63 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
-/// How long a page waits for a sum: all of it is to answer within 100 milliseconds.
+/// How long a page waits for an aggregate. The whole page should respond within 100 milliseconds.
 pub(crate) const WAIT_TIMEOUT: Duration = Duration::from_millis(60);
-/// Sums are made so many times less often than they take: what looking costs the books is bounded, however many look.
+/// An aggregate stays fresh for this multiple of its calculation time, which bounds the load on the ledger
+/// however many users view it.
 const REFRESH_FACTOR: u32 = 30;
-/// Nothing older is shown.
+/// The maximum age of a value that is shown.
 const AGE_MAX: Duration = Duration::from_mins(10);
-/// Sums at once: of each person and question one.
+/// The maximum number of cached aggregates. There is one per user and query.
 const ENTRIES_MAX: usize = 256;
-/// Why a sum was not made is told to who asks so soon after.
+/// How long after a failed calculation its error is returned to the caller.
 const ERROR_TTL: Duration = Duration::from_secs(5);
 
-/// Who asked, and what.
+/// The user and the name of the query.
 type SumKey = (String, String);
-/// A sum without its kind, as of [`asking`].
+/// A type-erased aggregate, as in [`query`].
 type Value = Arc<dyn Any + Send + Sync>;
-/// How one is made.
+/// A function that calculates an aggregate.
 pub(crate) type Calculation = Arc<dyn Fn(&dyn Connection) -> Result<Value, ConnectionError> + Send + Sync>;
 
-/// For how long a sum is good.
+/// How long a cached aggregate stays fresh.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Freshness {
-    /// Until who asks has done something, or it has rested for long enough.
+    /// Until the user changes something, or the refresh interval elapses.
     UntilChanged,
-    /// For so long, whatever happens.
+    /// For a fixed duration, regardless of changes.
     For(Duration),
 }
 
-/// A sum as a page gets it.
+/// An aggregate as returned to a page.
 pub(crate) struct CachedSum<T: ?Sized = dyn Any + Send + Sync> {
-    /// What there is, and how old it is.
+    /// The cached value, if any, and its age.
     pub(crate) value_with_age: Option<(Arc<T>, Duration)>,
-    /// Whether a newer one is being made.
+    /// Whether a newer value is being calculated.
     pub(crate) is_refreshing: bool,
 }
 
 struct Calculated {
     value: Value,
-    /// When it was begun: what happened before is in it.
+    /// When the calculation started. The value includes everything before that.
     started_at: Instant,
     duration: Duration,
-    /// The changes that it has in it.
+    /// The user's change count when the calculation started.
     changes: u64,
 }
 
 #[derive(Default)]
 struct SumEntry {
     calculated: Option<Calculated>,
-    /// Closes when the one that is being made is there.
+    /// Closes when the running calculation finishes.
     in_flight: Option<watch::Receiver<()>>,
-    /// Why the last one was not made.
+    /// The error of the last calculation, if it failed.
     error: Option<(Instant, Error)>,
 }
 
 #[derive(Default)]
 struct SumCache {
-    /// How often each person has changed something in this console.
+    /// The number of changes that each user has made in this console.
     changes: HashMap<String, u64>,
     entries: HashMap<SumKey, SumEntry>,
 }
@@ -80,18 +83,18 @@ impl SumCache {
 
 enum SumLookup {
     Hit(Value, Duration),
-    /// Somebody makes it.
+    /// Another task is calculating it.
     InFlight(watch::Receiver<()>),
-    /// Who asked is to make it, and closes this then.
+    /// The caller must calculate it and then drop this sender.
     Miss(watch::Sender<()>),
 }
 
-/// See the module.
+/// The aggregate cache. See the module documentation.
 #[derive(Default)]
 pub(crate) struct PageSums(Mutex<SumCache>);
 
 impl PageSums {
-    /// Somebody has changed something: their earlier sums are not new any more.
+    /// Records that a user changed something, which makes their cached aggregates stale.
     pub(crate) fn invalidate(&self, user: &str) {
         *self.lock().changes.entry(user.to_owned()).or_default() += 1;
     }
@@ -100,7 +103,7 @@ impl PageSums {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What there is for somebody who asked at this moment.
+    /// Looks up the aggregate for a request made at the given time.
     fn lookup(&self, key: &SumKey, freshness: Freshness, requested_at: Instant) -> Result<SumLookup, Error> {
         let mut lock = self.lock();
         let changes = lock.changes(&key.0);
@@ -137,7 +140,7 @@ impl PageSums {
         Ok(SumLookup::Miss(done))
     }
 
-    /// What there was before.
+    /// Returns the previous value, even if it is stale.
     fn stale_value(&self, key: &SumKey) -> Option<(Value, Duration)> {
         let lock = self.lock();
         let calculated = lock.entries.get(key)?.calculated.as_ref()?;
@@ -155,13 +158,13 @@ impl PageSums {
     }
 }
 
-/// Whether somebody is still at it.
+/// Returns whether the calculation is still running.
 fn is_running(in_flight: &watch::Receiver<()>) -> bool {
     in_flight.has_changed().is_ok()
 }
 
 impl<T: Send + Sync + 'static> CachedSum<T> {
-    /// Of this kind.
+    /// Downcasts a type-erased aggregate to `T`.
     pub(crate) fn downcast(sum: CachedSum) -> Self {
         let value_with_age = sum.value_with_age.and_then(|(value, age)| Some((value.downcast().ok()?, age)));
         Self { value_with_age, is_refreshing: sum.is_refreshing }
@@ -169,10 +172,11 @@ impl<T: Send + Sync + 'static> CachedSum<T> {
 }
 
 impl PageSums {
-    /// What there is of a sum after a while, such as [`PATIENCE`]. Where nobody makes it, it is made behind the pages.
+    /// Returns whatever value is available within a timeout such as [`WAIT_TIMEOUT`]. Starts a background
+    /// calculation if one is needed and none is running.
     ///
     /// # Errors
-    /// The page that says why there is no answer.
+    /// Returns the error page that explains why the aggregate is unavailable.
     pub(crate) async fn get_or_calculate(
         self: &Arc<Self>,
         connection: &Arc<dyn Connection>,
@@ -200,7 +204,7 @@ impl PageSums {
         }
     }
 
-    /// Makes a sum, and closes `done` when it is there.
+    /// Calculates an aggregate and drops `done` once it is stored.
     async fn calculate(
         self: Arc<Self>,
         connection: Arc<dyn Connection>,

@@ -1,4 +1,5 @@
-//! The pages against a ledger in this process, asked as a browser asks. All as one program.
+//! Tests the console pages against an in-process ledger with browser-style requests. All tests are built as
+//! one binary.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 #![allow(unreachable_pub, reason = "the bank is an example's, too")]

@@ -1,4 +1,4 @@
-//! A browser without a window: keeps cookies, follows the console's answers, finds what stands in a page.
+//! A headless test browser that stores cookies, follows the console's redirects and inspects page content.
 
 use axum::Router;
 use axum::body::Body;
@@ -10,23 +10,23 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use tower::ServiceExt as _;
 
-/// See the module.
+/// A headless test browser. See the module documentation.
 pub struct Browser {
     router: Router,
     cookies: BTreeMap<String, String>,
 }
 
-/// A page as it came.
+/// A page as received.
 pub struct Page {
     pub status: u16,
     headers: axum::http::HeaderMap,
     pub text: String,
-    /// Where it sends the browser.
+    /// The redirect target, if any.
     pub location: Option<String>,
 }
 
 impl Browser {
-    /// Before a ledger in memory, which everybody may use.
+    /// Creates a browser for an in-memory ledger with open access.
     pub fn for_ledger(connection: Arc<dyn Connection>) -> Self {
         Self::new(routes(Arc::new(Embedded::open_to_all(connection)), Arc::new(Logins::default())))
     }
@@ -55,7 +55,7 @@ impl Browser {
         Page { status, headers, text: String::from_utf8(bytes.to_vec()).unwrap(), location }
     }
 
-    /// Opens a page, goes where it sends, and loads it again until its figures are there.
+    /// Opens a page, follows redirects, and reloads until its totals are calculated.
     pub async fn open(&mut self, path: &str) -> Page {
         loop {
             let page = self.get(path).await;
@@ -65,7 +65,7 @@ impl Browser {
         }
     }
 
-    /// Opens a page as it is at first, and goes where it sends.
+    /// Opens a page and follows redirects, without waiting for its totals.
     pub async fn get(&mut self, path: &str) -> Page {
         let mut page = self.send(Request::get(path), String::new()).await;
         while let Some(location) = page.location.clone() {
@@ -74,7 +74,7 @@ impl Browser {
         page
     }
 
-    /// Sends a form with these fields, as it is, and does not follow.
+    /// Posts a form with exactly these fields, without following redirects.
     pub async fn post(&mut self, path: &str, fields: &[(&str, &str)]) -> Page {
         let fields: Vec<String> =
             fields.iter().map(|(name, value)| format!("{name}={}", escaped(value))).collect();
@@ -82,12 +82,12 @@ impl Browser {
         self.send(request, fields.join("&")).await
     }
 
-    /// As a page of another site has the browser send a form.
+    /// Posts a form as a cross-site request.
     pub async fn post_cross_site(&mut self, path: &str) -> Page {
         self.send(Request::post(path).header("sec-fetch-site", "cross-site"), String::new()).await
     }
 
-    /// Chooses a file in the form of a page, and sends it.
+    /// Selects a file in a form of the page and submits it.
     pub async fn upload(&mut self, page: &Page, action: &str, (name, content): (&str, &str)) -> Page {
         let mut body = String::new();
         for (field, value) in page.hidden(action) {
@@ -102,7 +102,7 @@ impl Browser {
         self.send(request, body).await
     }
 
-    /// Fills in the form of a page that goes to this address: hidden fields as they stand there, these beside them.
+    /// Submits the page's form for this action, with its hidden fields unchanged and these fields added.
     pub async fn submit(&mut self, page: &Page, action: &str, fields: &[(&str, &str)]) -> Page {
         let hidden = page.hidden(action);
         let hidden = hidden.iter().map(|(name, value)| (name.as_str(), value.as_str()));
@@ -128,7 +128,7 @@ impl Page {
         fields.collect()
     }
 
-    /// The form that goes to an address.
+    /// Returns the form with the given action.
     pub fn form(&self, action: &str) -> &str {
         let mut forms = self.text.split("<form").skip(1);
         let form =
@@ -136,7 +136,7 @@ impl Page {
         form.unwrap_or_else(|| panic!("no form to {action}: {}", self.text)).split("</form>").next().unwrap()
     }
 
-    /// What people read of it.
+    /// Returns the visible text of the page.
     pub fn visible_text(&self) -> String {
         let mut out = String::new();
         for fragment in self.text.split('<') {

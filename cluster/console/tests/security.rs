@@ -1,4 +1,4 @@
-//! Who is let in, what a form needs, and that text stays text.
+//! Tests of console authentication, CSRF protection and HTML escaping.
 
 use crate::bank::small_bank;
 use crate::browser::Browser;

@@ -1,4 +1,4 @@
-//! A large book: no page waits until all of it is added up.
+//! Tests that no page blocks while the totals of a large ledger are being calculated.
 
 use crate::bank::small_bank;
 use crate::browser::Browser;
@@ -7,7 +7,7 @@ use fen_ledger::{Body, Ledger};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 
-/// Adds nothing up before it is let.
+/// A connection that blocks portfolio queries until the test allows them.
 struct SlowConnection {
     ledger: Arc<Ledger>,
     is_allowed: Mutex<bool>,
@@ -53,13 +53,13 @@ async fn page_shows_progress_until_totals_are_ready() {
     let mut manager = Browser::for_ledger(connection.clone());
     let pending_page = manager.get("/console/portfolio").await;
     assert!(pending_page.visible_text().contains("The figures are being added up."), "{}", pending_page.visible_text());
-    // What needs no sum is there, and no page waits for the list of products.
+    // Pages that need no totals load immediately, and no page waits for the product list.
     assert!(manager.open("/console/customers/1001").await.visible_text().contains("Pay out a loan"));
     connection.allow_totals(true);
     let ready_text = manager.open("/console/portfolio").await.visible_text();
     assert!(ready_text.contains("Open loans 40") && !ready_text.contains("being added up"), "{ready_text}");
 
-    // Who has changed something sees the figures before until newer ones are there.
+    // After a change, the user sees the previous totals until the new ones are ready.
     connection.allow_totals(false);
     let customer = manager.open("/console/customers/1001").await;
     let opened = manager.submit(&customer, "/console/accounts", &[("currency", "CNY")]).await;

@@ -1,4 +1,5 @@
-//! A small bank, as its staff see it: each page shows the figures of the books, and each form changes them as it says, once.
+//! Console tests from the perspective of a small bank's staff: each page shows the ledger's amounts, and each
+//! form applies its change exactly once.
 
 use crate::bank::{FIRST_LOAN, small_bank};
 use crate::browser::{Browser, Page};
@@ -8,9 +9,9 @@ use fen_customers::CustomerStore;
 use fen_ledger::{AccountId, Ledger, Timestamp};
 use std::sync::Arc;
 
-/// Cash, two customers of whom 1001 has 1,000.00, and a product.
+/// Creates a ledger with a cash account, two customers (1001 holds 1,000.00) and a loan product.
 fn bank() -> Arc<Ledger> {
-    // On 2 March 2026.
+    // The clock is set to 2 March 2026.
     let ledger = Arc::new(Ledger::in_memory(Timestamp::new(1_772_409_600_000_000_000)));
     let connection: &dyn Connection = &*ledger;
     for line in [
@@ -40,7 +41,7 @@ fn assert_shows(page: &Page, texts: &[&str]) {
     }
 }
 
-/// Fills in a form, and goes where it sends.
+/// Submits a form and follows the redirect.
 async fn submit_and_follow(teller: &mut Browser, page: &Page, action: &str, fields: &[(&str, &str)]) -> Page {
     let response = teller.submit(page, action, fields).await;
     assert_eq!(response.status, 303, "{}", response.visible_text());
@@ -162,10 +163,10 @@ async fn loan_is_disbursed_repaid_and_written_off() {
     assert_shows(&repaid, &["Repaid 1,066.19 CNY of loan", "Settlement amount now: 10,933.81."]);
     let event =
         repaid.text.split("name=\"event\" value=\"").nth(1).unwrap().split('"').next().unwrap().to_owned();
-    // The latest event stands first.
+    // The latest event is listed first.
     let reversed = submit_and_follow(&mut officer, &repaid, &format!("{loan_url}/reverse"), &[("event", &event)]).await;
     assert_shows(&reversed, &["Settlement amount today 12,000.00", "reversed"]);
-    // Who pays all that is owed today settles the loan, and its form is taken once.
+    // Paying today's full settlement amount closes the loan, and resubmitting the form has no effect.
     let full_repayment = [("how", "amount"), ("amount", "12,000.00"), ("from", "1001")];
     let response = officer.submit(&reversed, &format!("{loan_url}/repay"), &full_repayment).await;
     let settled = officer.open(&response.location.unwrap()).await;
@@ -268,7 +269,7 @@ async fn payment_file_is_previewed_approved_and_reported() {
     assert_eq!(rejected.status, 400);
     let mut file = submit_and_follow(&mut teller, &file, &action, &[("by", "bo")]).await;
     let file_url = action.trim_end_matches("/release").to_owned();
-    // It is carried out behind the pages.
+    // The file is processed in the background.
     while !file.visible_text().contains("State Done") {
         tokio::task::yield_now().await;
         file = teller.open(&file_url).await;

@@ -1,6 +1,8 @@
-//! A cluster's own certificate authority: issues certificates, and lists those that are revoked.
+//! The cluster's certificate authority (CA): issues certificates and signs certificate revocation lists
+//! (CRLs).
 //!
-//! Its key can name nodes and clients, so it belongs on no node: `fen cluster issue` needs it, `fen start` does not.
+//! The CA key can issue any node or client identity, so it must not be stored on a node: `fen cluster issue`
+//! needs it, `fen start` does not.
 
 use crate::NetError;
 use crate::credentials::{crl_number, security_error};
@@ -18,43 +20,45 @@ use x509_parser::extensions::ParsedExtension;
 use x509_parser::num_bigint::BigUint;
 use x509_parser::{parse_x509_certificate, parse_x509_crl};
 
-/// How long an authority's certificate lasts.
+/// Validity of a CA certificate, in days.
 const CA_VALIDITY_DAYS: i64 = 3_650;
-/// How long other certificates last where nobody says otherwise: clients that are strict take no longer ones.
+/// Default validity of node and client certificates, in days. Strict clients reject longer ones.
 pub const CERTIFICATE_DAYS: u16 = 365;
-/// A list is good until its successor comes; clients that insist on a date get one.
+/// Nominal validity of a CRL, in days. A CRL applies until it is superseded, but some clients require an
+/// expiry date.
 const CRL_VALIDITY_DAYS: i64 = 3_650;
-/// Certificates begin a little earlier than they are issued: clocks differ.
+/// Certificates are backdated by this much to tolerate clock skew.
 const CLOCK_SKEW_MARGIN: Duration = Duration::HOUR;
 
-/// See the module.
+/// A certificate authority with its signing key. See the module documentation.
 pub struct CertificateAuthority {
     issuer: Issuer<'static, KeyPair>,
     certificate: String,
     key: String,
 }
 
-/// The name in an authority's certificate, the same for all: it tells nothing, the key does.
+/// The common name of every CA certificate. The key identifies a CA; the name does not.
 const CA_COMMON_NAME: &str = "Fen cluster authority";
 
 fn set_validity(params: &mut CertificateParams, days: i64) {
     let now = OffsetDateTime::now_utc();
     (params.not_before, params.not_after) = (now - CLOCK_SKEW_MARGIN, now + Duration::days(days));
-    // One that has expired, for tests, began before that.
+    // Tests issue already expired certificates, whose validity must still start before it ends.
     params.not_before = params.not_before.min(params.not_after - CLOCK_SKEW_MARGIN);
 }
 
-/// A number that no other certificate has, and that nobody guesses: two certificates of one request are revoked one by one.
+/// Generates a unique, unpredictable serial number, so that two certificates issued for the same request can
+/// be revoked separately.
 fn new_serial() -> Result<SerialNumber, NetError> {
     let mut serial = [0; 16];
     let random = rustls::crypto::ring::default_provider().secure_random;
     random.fill(&mut serial).map_err(|_| security_error("drawing a serial number", "there is no randomness"))?;
-    // Above nought, without a sign, and of one length.
+    // Make the number nonzero, positive and of fixed length.
     serial[0] = serial[0] & 0x3f | 0x40;
     Ok(SerialNumber::from_slice(&serial))
 }
 
-/// What the certificates of all nodes and clients have, as strict programs want it.
+/// Sets the parameters that strict TLS implementations require in every node and client certificate.
 fn set_leaf_params(params: &mut CertificateParams, name: &str, days: i64) -> Result<(), NetError> {
     params.serial_number = Some(new_serial()?);
     params.distinguished_name.push(DnType::CommonName, name);
@@ -67,7 +71,7 @@ fn set_leaf_params(params: &mut CertificateParams, name: &str, days: i64) -> Res
 }
 
 impl CertificateAuthority {
-    /// Draws a new one.
+    /// Generates a new CA with a fresh key.
     pub fn create() -> Result<Self, NetError> {
         let key = KeyPair::generate().map_err(|error| security_error("drawing a key", error))?;
         let mut params = CertificateParams::default();
@@ -79,7 +83,7 @@ impl CertificateAuthority {
         Self::load(&certificate, &key.serialize_pem())
     }
 
-    /// One that was created earlier, here or by other means: its certificate and key, in PEM.
+    /// Loads an existing CA, created by Fen or another tool, from its PEM certificate and key.
     pub fn load(certificate: &str, key: &str) -> Result<Self, NetError> {
         let key_pair = KeyPair::from_pem(key).map_err(|error| security_error("authority's key", error))?;
         let issuer = Issuer::from_ca_cert_pem(certificate, key_pair)
@@ -87,28 +91,28 @@ impl CertificateAuthority {
         Ok(Self { issuer, certificate: certificate.to_owned(), key: key.to_owned() })
     }
 
-    /// Its certificate, in PEM: what every node and client trusts.
+    /// Returns the CA certificate in PEM: the trust anchor of every node and client.
     pub fn certificate(&self) -> &str {
         &self.certificate
     }
 
-    /// Its key, in PEM: with it nodes can be named.
+    /// Returns the CA's private key in PEM. Its holder can issue node certificates.
     pub fn key(&self) -> &str {
         &self.key
     }
 
-    /// A certificate and its key for the holder of `names`, both in PEM. Nodes are named by [`node_name`](crate::node_name), and
-    /// by the host names and addresses under which clients reach them.
+    /// Issues a certificate for `names` and returns it with its key, both in PEM. A node's names are its
+    /// [`node_name`](crate::node_name) plus the host names and addresses that clients use to reach it.
     pub fn issue(&self, names: &[String]) -> Result<(String, String), NetError> {
         self.issue_for(names, CERTIFICATE_DAYS)
     }
 
-    /// The same for so many days.
+    /// Issues a certificate like `issue`, valid for `days` days.
     pub fn issue_for(&self, names: &[String], days: u16) -> Result<(String, String), NetError> {
         self.issue_until(names, i64::from(days))
     }
 
-    /// Below nought, it expired so many days ago.
+    /// A negative `days` yields a certificate that expired that many days ago.
     pub(crate) fn issue_until(&self, names: &[String], days: i64) -> Result<(String, String), NetError> {
         let key = KeyPair::generate().map_err(|error| security_error("drawing a key", error))?;
         let mut params = CertificateParams::new(names.to_vec())
@@ -119,11 +123,12 @@ impl CertificateAuthority {
         Ok((certificate.pem(), key.serialize_pem()))
     }
 
-    /// The certificate that a signing request asks for, in PEM, for a client with this name and URI. What the request says of names
-    /// and uses is not taken: the certificate is good for asking alone.
+    /// Signs a certificate signing request (CSR) for a client with the given name and URI, and returns the
+    /// certificate in PEM. Names and key usages in the CSR are ignored: the certificate is valid for client
+    /// authentication only.
     ///
     /// # Errors
-    /// The text is no signing request, or the URI cannot stand in a certificate.
+    /// Returns an error if `request` is not a CSR or the URI is not valid in a certificate.
     pub fn sign_request(&self, request: &str, (name, uri): (&str, &str), days: u16) -> Result<String, NetError> {
         let mut csr = CertificateSigningRequestParams::from_pem(request)
             .map_err(|error| security_error("the signing request", error))?;
@@ -135,11 +140,13 @@ impl CertificateAuthority {
         Ok(certificate.pem())
     }
 
-    /// The list of revoked certificates (an X.509 CRL, PEM) with one more on it; `lists` are those that are known, if there are any. All that
-    /// this authority has signed of them goes on the new one, whose number is above theirs whatever the clock says.
+    /// Returns a new X.509 CRL in PEM that includes `certificate`. `crls` holds the known CRLs, if any. All
+    /// entries of those signed by this CA are carried over, and the new CRL number exceeds theirs regardless
+    /// of the clock.
     ///
     /// # Errors
-    /// A text that is no certificate or no list; a certificate that another authority issued.
+    /// Returns an error if the certificate or a CRL cannot be parsed, or if another CA issued the
+    /// certificate.
     pub fn revoke(&self, crls: &str, certificate: &str) -> Result<String, NetError> {
         let der = CertificateDer::from_pem_slice(certificate.as_bytes())
             .map_err(|error| security_error("the certificate to revoke", error))?;
@@ -154,7 +161,8 @@ impl CertificateAuthority {
         }
         let now = OffsetDateTime::now_utc();
         let mut entries = BTreeMap::from([(revoked.raw_serial().to_vec(), now)]);
-        // A new authority begins where the clock is, so that a list whose folder was lost is followed by a later one.
+        // CRL numbers start at the current Unix time, so that a new CRL supersedes the old one even if the
+        // directory holding the old one was lost.
         let mut number = BigUint::from(u64::try_from(now.unix_timestamp()).unwrap_or_default());
         for der in CertificateRevocationListDer::pem_slice_iter(crls.as_bytes()) {
             let der = der.map_err(|error| security_error("the list of revoked certificates", error))?;
@@ -188,7 +196,7 @@ impl CertificateAuthority {
             reason_code: None,
             invalidity_date: None,
         };
-        // Programs look for the authority's key by the name that its certificate gives it.
+        // Verifiers look up the CA key by the subject key identifier in the CA certificate.
         let key_identifier = ca_certificate.iter_extensions().find_map(|extension| {
             let ParsedExtension::SubjectKeyIdentifier(name) = extension.parsed_extension() else {
                 return None;

@@ -1,16 +1,16 @@
-//! What both ends of a connection share: the stream, and the half that writes.
+//! Code shared by both ends of a connection: the byte stream and its write half.
 
 use crate::NetError;
 use crate::frame::{Frame, StreamKind, Writer};
 use tokio::io::AsyncWrite;
 use tokio::sync::mpsc::Receiver;
 
-/// Frames that may wait to be written before a sender has to wait.
+/// Maximum number of frames queued for writing before senders get backpressure.
 pub(crate) const QUEUE_FRAMES_MAX: usize = 64;
-/// How long a stranger may take to say who he is.
+/// Time limit for an unauthenticated peer to complete the handshake.
 pub(crate) const HANDSHAKE_SECONDS_MAX: u64 = 5;
 
-/// Writes what is queued until the queue is closed: as many frames as wait go out in one flush.
+/// Writes queued frames until the queue is closed. All frames that are already queued are sent in one flush.
 pub(crate) async fn write_all<W: AsyncWrite + Unpin>(
     stream: W,
     lane: StreamKind,

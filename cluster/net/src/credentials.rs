@@ -1,7 +1,8 @@
-//! What a node shows and whom it trusts, at the moment: certificates are renewed and revoked while it runs.
+//! A node's current TLS identity and trust anchors. Certificates can be renewed and revoked while the node is
+//! running.
 //!
-//! **Invariants.** New texts are taken as a whole or not at all. A connection keeps the certificates that it was made with; one whose
-//! other end is revoked meanwhile hears of it.
+//! **Invariants.** New PEM contents are applied atomically or not at all. A connection keeps the certificates
+//! it was established with, and is notified if its peer's certificate is later revoked.
 
 use crate::NetError;
 use rustls::client::WebPkiServerVerifier;
@@ -24,30 +25,31 @@ pub(crate) fn security_error(context: &str, cause: impl std::fmt::Display) -> Ne
     NetError::Security(format!("{context}: {cause}"))
 }
 
-/// Who is let in by TLS alone.
+/// Whether a client certificate is required.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ClientAuth {
-    /// Who shows a certificate that the authority signed.
+    /// Callers must present a certificate signed by the CA.
     Required,
-    /// Who shows none, too: something else has to say who they are.
+    /// Callers without a certificate are also accepted and must be authenticated by other means.
     Optional,
 }
 
-/// The texts that credentials are made of.
+/// The PEM contents from which credentials are built.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct Pem {
-    /// The cluster's authority; several while one takes over from another.
+    /// The cluster's CA certificate, or several during a CA rotation.
     pub authority: String,
-    /// The node's certificate, and those between it and the authority.
+    /// The node's certificate, followed by any intermediate certificates.
     pub certificate: String,
-    /// Its key.
+    /// The node's private key.
     pub key: String,
-    /// Lists of revoked certificates (X.509 CRL) of these authorities; may be empty. Of several of one authority the newest counts.
+    /// X.509 certificate revocation lists (CRLs) of these CAs; may be empty. Only the newest CRL of each CA
+    /// is used.
     pub revoked: String,
 }
 
 impl Pem {
-    /// Without revoked certificates.
+    /// Creates a bundle without CRLs.
     pub fn of(authority: &str, certificate: &str, key: &str) -> Self {
         let owned = |text: &str| text.to_owned();
         let (authority, certificate, key) = (owned(authority), owned(certificate), owned(key));
@@ -55,13 +57,14 @@ impl Pem {
     }
 }
 
-/// See the module. Cheap to clone; all clones are renewed together.
+/// Renewable TLS credentials; see the module documentation. Cheap to clone, and a renewal applies to all
+/// clones.
 #[derive(Clone)]
 pub struct Credentials {
     current: Arc<watch::Sender<Arc<TlsState>>>,
 }
 
-/// Names a certificate as lists of revoked ones do: by its issuer and its serial number.
+/// Identifies a certificate the way a CRL does: by issuer and serial number.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct CertificateId(Arc<str>);
 
@@ -74,28 +77,28 @@ fn hex(bytes: &[u8]) -> String {
 
 impl CertificateId {
     fn new(issuer: &[u8], serial: &[u8]) -> Self {
-        // Certificates and lists may fill up a number alike, or not.
+        // Certificates and CRLs may pad a serial number with leading zeros differently.
         let serial = &serial[serial.iter().take_while(|byte| **byte == 0).count()..];
         Self(format!("{}:{}", hex(serial), hex(issuer)).into())
     }
 
-    /// Of a certificate in DER; `None` where it cannot be read.
+    /// Returns the id of a DER certificate, or `None` if it cannot be parsed.
     pub fn of(der: &[u8]) -> Option<Self> {
         let (_, certificate) = x509_parser::parse_x509_certificate(der).ok()?;
         Some(Self::new(certificate.issuer().as_raw(), certificate.raw_serial()))
     }
 
-    /// The serial number, in hexadecimal digits.
+    /// Returns the serial number in hexadecimal.
     pub fn serial(&self) -> &str {
         self.0.split(':').next().unwrap_or_default()
     }
 
-    /// As one node tells it another.
+    /// Returns the text form that is sent between nodes.
     pub fn text(&self) -> &str {
         &self.0
     }
 
-    /// From [`Self::text`].
+    /// Creates an id from the output of [`Self::text`].
     pub fn from_text(text: &str) -> Self {
         Self(text.into())
     }
@@ -103,7 +106,7 @@ impl CertificateId {
 
 struct TlsState {
     pem: Pem,
-    /// All certificates on its lists.
+    /// All certificates listed in the CRLs.
     revoked: BTreeSet<CertificateId>,
     peer_acceptor: TlsAcceptor,
     client_acceptor: TlsAcceptor,
@@ -113,14 +116,14 @@ struct TlsState {
 }
 
 impl Credentials {
-    /// From texts that fit together.
+    /// Builds credentials from a consistent set of PEM contents.
     pub fn new(pem: Pem) -> Result<Self, NetError> {
         let (current, _) = watch::channel(Arc::new(TlsState::parse(pem)?));
         Ok(Self { current: Arc::new(current) })
     }
 
-    /// Takes other texts; `false` where they are the same as before. Where they do not fit together, as halfway through copying them,
-    /// all stays as it was.
+    /// Replaces the credentials, or returns `false` if the contents are unchanged. If they are inconsistent,
+    /// for example because the files are only partly copied, the current credentials stay in use.
     pub fn renew(&self, pem: Pem) -> Result<bool, NetError> {
         if self.current.borrow().pem == pem {
             return Ok(false);
@@ -130,21 +133,21 @@ impl Credentials {
         Ok(true)
     }
 
-    /// Whether a list of revoked certificates could be taken beside what is there.
+    /// Checks that a CRL would be accepted together with the current certificates.
     ///
     /// # Errors
-    /// There is none in the text, or another authority signed it.
+    /// Returns an error if the text contains no CRL or another CA signed it.
     pub fn check_crl(&self, crl: &str) -> Result<(), NetError> {
         let pem = self.current.borrow().pem.clone();
         TlsState::parse(Pem { revoked: crl.to_owned(), ..pem }).map(|_| ())
     }
 
-    /// Whether a certificate is on the lists of revoked ones. Cheap: it is asked for every call.
+    /// Returns whether a certificate is listed in a CRL. Cheap, because it runs for every call.
     pub fn is_revoked(&self, certificate: &CertificateId) -> bool {
         self.current.borrow().revoked.contains(certificate)
     }
 
-    /// When the node's certificate ends, or that of the authority if it is sooner, in seconds since 1970.
+    /// Returns the expiry of the node's certificate or of the CA, whichever is earlier, in Unix seconds.
     pub fn expires_at(&self) -> Option<i64> {
         let current = self.current.borrow().clone();
         let certificate = certificate_expiry(&current.pem.certificate)?;
@@ -167,10 +170,10 @@ impl Credentials {
         self.current.borrow().connector.clone()
     }
 
-    /// Ends once the first of these certificates is revoked.
+    /// Completes when the first certificate of `chain` is revoked.
     pub(crate) async fn until_revoked(&self, chain: &[CertificateDer<'static>]) {
         let mut current = self.current.subscribe();
-        // That it expires meanwhile does not end a connection.
+        // Verify at a fixed time, so that certificate expiry does not close an established connection.
         let connected_at = UnixTime::now();
         loop {
             if current.borrow_and_update().has_revoked(chain, connected_at) {
@@ -183,15 +186,15 @@ impl Credentials {
     }
 }
 
-/// The number of a list of revoked certificates, which rises from list to list whatever the clock says.
+/// Returns the CRL number, which increases with each new CRL regardless of the clock.
 pub(crate) fn crl_number(crl: &CertificateRevocationList<'_>) -> BigUint {
     crl.crl_number().cloned().unwrap_or_default()
 }
 
-/// Of several lists of revoked certificates (X.509 CRL, PEM) the newest of each authority, by its number; of two of one number the longer.
+/// Selects the newest X.509 CRL of each CA from PEM text, by CRL number. On a tie the longer CRL wins.
 ///
 /// # Errors
-/// One cannot be read.
+/// Returns an error if a CRL cannot be parsed.
 pub fn newest_crls(text: &str) -> Result<String, NetError> {
     const BEGIN: &str = "-----BEGIN X509 CRL-----";
     const END: &str = "-----END X509 CRL-----";
@@ -212,10 +215,10 @@ pub fn newest_crls(text: &str) -> Result<String, NetError> {
     Ok(blocks.concat())
 }
 
-/// All certificates on these lists (X.509 CRL, PEM).
+/// Returns all certificates listed in the given X.509 CRLs (PEM).
 ///
 /// # Errors
-/// One cannot be read.
+/// Returns an error if a CRL cannot be parsed.
 pub fn revoked_certificates(crls: &str) -> Result<BTreeSet<CertificateId>, NetError> {
     let parse_error = |error: &dyn std::fmt::Display| security_error("revoked certificates", error.to_string());
     let mut listed = BTreeSet::new();
@@ -281,7 +284,7 @@ impl TlsState {
     }
 }
 
-/// The texts, read.
+/// The parsed PEM contents.
 struct ParsedCredentials {
     provider: Arc<CryptoProvider>,
     roots: Arc<RootCertStore>,
@@ -291,7 +294,7 @@ struct ParsedCredentials {
 }
 
 impl ParsedCredentials {
-    /// Judges callers. A certificate of which no list speaks is not revoked.
+    /// Builds the client certificate verifier. A certificate that no CRL covers counts as not revoked.
     fn verifier(
         &self,
         revoked: &[CertificateRevocationListDer<'static>],
@@ -309,14 +312,14 @@ impl ParsedCredentials {
         .map_err(|error| security_error("authority", error))
     }
 
-    /// A list that another authority signed would have every connection refused, so it is refused itself.
+    /// Rejects a CRL signed by another CA, because it would make every connection fail.
     fn check_crls(&self, verifier: &dyn ClientCertVerifier) -> Result<(), NetError> {
         let Some((leaf, intermediates)) = self.chain.split_first().filter(|_| !self.revoked.is_empty()) else {
             return Ok(());
         };
         let (without_crls, now) = (self.verifier(&[], ClientAuth::Required)?, UnixTime::now());
         match (without_crls.verify_client_cert(leaf, intermediates, now), verifier.verify_client_cert(leaf, intermediates, now)) {
-            // That it is revoked itself, its peers tell it.
+            // If this node's own certificate is revoked, its peers report that.
             (Ok(_), Err(rustls::Error::InvalidCertificate(CertificateError::Revoked)) | Ok(_))
             | (Err(_), _) => Ok(()),
             (Ok(_), Err(error)) => {
@@ -325,7 +328,8 @@ impl ParsedCredentials {
         }
     }
 
-    /// For connections that come in: the caller shows a certificate that the authority signed.
+    /// Builds the TLS configuration for inbound connections, whose callers present a certificate signed by
+    /// the CA.
     fn server_config(
         &self,
         verifier: &Arc<dyn ClientCertVerifier>,
@@ -339,7 +343,7 @@ impl ParsedCredentials {
             .map_err(|error| security_error("node's certificate", error))
     }
 
-    /// For connections that go out.
+    /// Builds the TLS configuration for outbound connections.
     fn client_config(&self) -> Result<ClientConfig, NetError> {
         let verifier = WebPkiServerVerifier::builder_with_provider(self.roots.clone(), self.provider.clone())
             .with_crls(self.revoked.clone())
@@ -356,14 +360,14 @@ impl ParsedCredentials {
     }
 }
 
-/// When the first certificate of a PEM text ends, in seconds since 1970.
+/// Returns the expiry of the first certificate in PEM text, in Unix seconds.
 pub fn certificate_expiry(pem: &str) -> Option<i64> {
     let der = CertificateDer::from_pem_slice(pem.as_bytes()).ok()?;
     let (_, certificate) = x509_parser::parse_x509_certificate(&der).ok()?;
     Some(certificate.validity().not_after.timestamp())
 }
 
-/// When the last of all certificates in a PEM text ends, in seconds since 1970.
+/// Returns the latest expiry among all certificates in PEM text, in Unix seconds.
 pub(crate) fn latest_expiry(pem: &str) -> Option<i64> {
     let all = CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(Result::ok);
     let expiry = |der: CertificateDer<'_>| {

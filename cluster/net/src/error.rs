@@ -1,49 +1,49 @@
-//! What can go wrong between two nodes.
+//! Errors in communication between two nodes.
 
 use std::io;
 use thiserror::Error;
 
-/// Why a frame did not get through, or why a peer was turned away.
+/// The reason a frame was not delivered or a peer was rejected.
 #[derive(Debug, Error)]
 pub enum NetError {
-    /// The other side cannot be reached, or went away before it answered.
+    /// The peer is unreachable, or disconnected before responding.
     #[error("{peer} cannot be reached: {reason}")]
     Unreachable {
-        /// Its address.
+        /// The peer's address.
         peer: String,
-        /// The operating system's or the protocol's word for it.
+        /// The error message from the operating system or the protocol.
         reason: String,
     },
-    /// No answer in time.
+    /// The peer did not respond in time.
     #[error("no answer within {milliseconds} ms")]
     Timeout {
-        /// How long the caller was willing to wait.
+        /// The timeout that expired.
         milliseconds: u64,
     },
-    /// The bytes are no frame, or not one of ours.
+    /// The bytes are not a valid frame of this protocol.
     #[error("garbled frame: {0}")]
     Malformed(&'static str),
-    /// Longer than the lane allows.
+    /// The frame exceeds the stream's size limit.
     #[error("a frame of {bytes} bytes, where {limit} is the limit")]
     TooLarge {
-        /// As announced.
+        /// The declared body length.
         bytes: usize,
-        /// As allowed.
+        /// The maximum body length.
         limit: usize,
     },
-    /// The other side said no, and why.
+    /// The peer rejected the connection or request, with the given reason.
     #[error("refused: {0}")]
     Rejected(String),
-    /// Certificates or keys that cannot be used.
+    /// A certificate or key is invalid.
     #[error("security: {0}")]
     Security(String),
-    /// The operating system's word.
+    /// An I/O error from the operating system.
     #[error(transparent)]
     Io(#[from] io::Error),
 }
 
 impl NetError {
-    /// The kind of fault, for counting.
+    /// Returns the error class, for use as a metric label.
     pub fn class(&self) -> &'static str {
         match self {
             Self::Unreachable { .. } => "unreachable",

@@ -1,4 +1,4 @@
-//! A frame: 32 bytes of header, then the body. Little-endian throughout.
+//! The frame format: a 32-byte header followed by the body. All integers are little-endian.
 //!
 //! ```text
 //! 0  magic  "FEN1"     8  group   u32     16  id          u64     28  body crc32c  u32
@@ -11,35 +11,36 @@ use bytes::{Bytes, BytesMut};
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
-/// Bytes of a frame before its body.
+/// Size of a frame header in bytes.
 pub const HEADER_BYTES: usize = 32;
-/// How long a frame may take from its first byte to its last.
+/// Time limit for receiving a frame, from its first byte to its last.
 const FRAME_SECONDS_MAX: u64 = 30;
 const MAGIC: [u8; 4] = *b"FEN1";
-/// Parts of at least this many bytes are written from where they lie; smaller ones are gathered first.
+/// Parts of at least this size are written without copying; smaller ones are buffered first.
 const COALESCE_BELOW_BYTES: usize = 16 * 1024;
-/// What a reader reserves before the first byte of a body has come: an announced length alone costs no memory.
+/// Maximum buffer that a reader allocates before any body bytes arrive, so that a declared length alone
+/// cannot exhaust memory.
 const RESERVE_BYTES_MAX: usize = 256 * 1024;
 
-/// One connection, one purpose.
+/// The kind of traffic that a connection carries. Each kind has its own connection.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[repr(u8)]
 pub enum StreamKind {
-    /// Votes, heartbeats, read barriers: small and urgent.
+    /// Votes, heartbeats and read barriers: small and latency-sensitive.
     Control = 1,
-    /// The log's entries.
+    /// Log entries.
     Append = 2,
-    /// Snapshots in pieces.
+    /// Snapshot chunks.
     Snapshot = 3,
-    /// Clients' requests, passed on to the leader.
+    /// Client requests forwarded to the leader.
     Forward = 4,
 }
 
 impl StreamKind {
-    /// Every lane.
+    /// All stream kinds.
     pub const ALL: [Self; 4] = [Self::Control, Self::Append, Self::Snapshot, Self::Forward];
 
-    /// The longest body on this lane.
+    /// Returns the maximum body size on this stream.
     pub const fn body_bytes_max(self) -> usize {
         match self {
             Self::Control => 1 << 20,
@@ -53,40 +54,41 @@ impl StreamKind {
     }
 }
 
-/// What a frame is about. Numbers below 16 are this crate's own; the rest belongs to the user of this crate.
+/// The message type of a frame. Values below 16 are reserved for this crate; the rest are available to its
+/// users.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Kind(pub u16);
 
 impl Kind {
     pub(crate) const HELLO: Self = Self(1);
     pub(crate) const REJECTED: Self = Self(2);
-    /// The answer to a request that cannot be served: the body is the reason, in words.
+    /// The response to a request that cannot be served. The body is the error message.
     pub const FAILED: Self = Self(3);
-    /// The asker wants no more answers under this id.
+    /// Indicates that the caller wants no further responses for this id.
     pub const END: Self = Self(4);
-    /// The first number that users of this crate may take.
+    /// The first value available to users of this crate.
     pub const FIRST_FREE: u16 = 16;
 }
 
-/// A body in one or more parts, so that entries are sent from where they lie.
+/// A frame body in one or more parts, so that entries can be sent without copying.
 #[derive(Clone, Default, Debug)]
 pub struct FrameBody(Vec<Bytes>);
 
 impl FrameBody {
-    /// No bytes.
+    /// An empty body.
     pub const EMPTY: Self = Self(Vec::new());
 
-    /// Adds a part at the end.
+    /// Appends a part.
     pub fn push(&mut self, part: Bytes) {
         if !part.is_empty() {
             self.0.push(part);
         }
     }
-    /// Bytes in all parts.
+    /// Returns the total size of all parts in bytes.
     pub fn size(&self) -> usize {
         self.0.iter().map(Bytes::len).sum()
     }
-    /// All parts as one; copies only if there are several.
+    /// Joins all parts into one buffer, copying only if there are several.
     pub fn into_bytes(mut self) -> Bytes {
         match self.0.len() {
             0 => Bytes::new(),
@@ -117,16 +119,16 @@ impl From<Vec<u8>> for FrameBody {
     }
 }
 
-/// What travels on a lane.
+/// A message sent on a stream.
 #[derive(Clone, Debug)]
 pub struct Frame {
-    /// What it is about.
+    /// The message type.
     pub kind: Kind,
-    /// Which replication group it concerns; zero where none.
+    /// The replication group that the frame belongs to, or zero for none.
     pub group: u32,
-    /// Ties an answer to its request; chosen by the asker.
+    /// Correlates a response with its request. Chosen by the caller.
     pub id: u64,
-    /// The content.
+    /// The payload.
     pub body: FrameBody,
 }
 
@@ -146,7 +148,7 @@ impl Frame {
     }
 }
 
-/// Gathers small frames into one write and sends large parts from where they lie.
+/// Coalesces small frames into one write and sends large parts without copying.
 pub(crate) struct Writer<W> {
     stream: W,
     lane: StreamKind,
@@ -158,7 +160,7 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
         Self { stream, lane, buffer: BytesMut::with_capacity(2 * COALESCE_BELOW_BYTES) }
     }
 
-    /// Queues a frame; what it holds is on its way at the latest after [`Writer::flush`].
+    /// Buffers a frame. It is sent no later than the next [`Writer::flush`].
     pub(crate) async fn write(&mut self, frame: &Frame) -> Result<(), NetError> {
         let (bytes, limit) = (frame.body.size(), self.lane.body_bytes_max());
         let length = u32::try_from(bytes).ok().filter(|_| bytes <= limit);
@@ -191,8 +193,8 @@ impl<W: AsyncWrite + Unpin> Writer<W> {
     }
 }
 
-/// Reads the next frame; `None` where the stream ends between two frames. A frame that has begun must be through
-/// within [`FRAME_SECONDS_MAX`].
+/// Reads the next frame, or returns `None` if the stream ends at a frame boundary. Once started, a frame must
+/// arrive completely within [`FRAME_SECONDS_MAX`].
 pub(crate) async fn read<R: AsyncRead + Unpin>(
     stream: &mut R,
     lane: StreamKind,
@@ -250,10 +252,10 @@ async fn read_rest<R: AsyncRead + Unpin>(
     })
 }
 
-/// All frames in these bytes, up to the first that cannot be read.
+/// Decodes frames from `bytes`, stopping at the first invalid one.
 ///
 /// # Panics
-/// Where no runtime can be made.
+/// Panics if a runtime cannot be created.
 #[cfg(any(test, feature = "fuzz"))]
 pub fn frames(bytes: &[u8], lane: StreamKind) -> (Vec<Frame>, Result<(), NetError>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
@@ -269,7 +271,7 @@ pub fn frames(bytes: &[u8], lane: StreamKind) -> (Vec<Frame>, Result<(), NetErro
     })
 }
 
-/// A sound frame around a body, as it travels on [`Lane::Forward`].
+/// Encodes `body` as a valid frame for [`StreamKind::Forward`].
 #[cfg(feature = "fuzz")]
 pub fn framed(body: &Bytes) -> Vec<u8> {
     let length = u32::try_from(body.len()).unwrap_or(u32::MAX);
@@ -321,7 +323,7 @@ mod tests {
             prop_assert_eq!(decoded.iter().map(fields).collect::<Vec<_>>(), sent.iter().map(fields).collect::<Vec<_>>());
             let mut corrupted = bytes.clone();
             corrupted[at.index(bytes.len())] ^= 1 << bit;
-            // The byte behind the lane is of no meaning, but the checksum covers it.
+            // The byte after the stream kind is unused, but the checksum still covers it.
             let (good, end) = frames(&corrupted, StreamKind::Forward);
             prop_assert!(end.is_err() && good.len() < sent.len());
             let pairs = good.iter().zip(&sent);

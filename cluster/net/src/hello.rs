@@ -1,4 +1,5 @@
-//! The first frame on every connection: who speaks, to whom, about which cluster, in which language.
+//! The handshake: the first frame on every connection names the sender, the recipient, the cluster and the
+//! protocol version.
 
 use crate::frame::{self, Frame, FrameBody, Kind, StreamKind, Writer};
 use crate::ids::{ClusterId, NodeId};
@@ -7,26 +8,27 @@ use crate::release::{PeerVersions, Release};
 use crate::{NetError, Security, node_name};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-/// A later release may say more behind these.
+/// Size of the fixed part of a hello. Later releases may append more fields.
 const HELLO_BYTES: usize = 40;
 
-/// See the module.
+/// The handshake message. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Hello {
-    /// Of the sender.
+    /// The sender's cluster.
     pub cluster: ClusterId,
     /// The sender.
     pub from: NodeId,
-    /// Whom it wants to reach.
+    /// The intended recipient.
     pub to: NodeId,
-    /// What the connection is for.
+    /// The kind of traffic that the connection will carry.
     pub lane: StreamKind,
-    /// What the sender's binary knows.
+    /// The versions that the sender's binary supports.
     pub release: Release,
 }
 
 impl Hello {
-    /// Followed by who the sender is and what it knows of disks, which an earlier release passes over.
+    /// Encodes the hello and appends `introduction`, the sender's identity and disk state, which earlier
+    /// releases ignore.
     fn encode(self, introduction: &[u8]) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HELLO_BYTES + introduction.len());
         bytes.extend_from_slice(&self.release.protocol.to_le_bytes());
@@ -60,7 +62,8 @@ impl Hello {
     }
 }
 
-/// The caller's half: says hello and waits for the other side's; the protocol that both speak.
+/// Performs the caller's side of the handshake: sends a hello and waits for the peer's. Returns the
+/// negotiated protocol version.
 pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut S,
     hello: Hello,
@@ -76,7 +79,7 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let body = response.body.into_bytes();
     if response.kind == Kind::REJECTED {
         let reason = String::from_utf8_lossy(&body);
-        // It comes with the name of its kind.
+        // The reason arrives prefixed with its error kind.
         let reason = reason.strip_prefix("refused: ").unwrap_or(&reason);
         return Err(peer_versions.parse_rejection((hello.from, hello.to), reason));
     }
@@ -86,7 +89,7 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
         return Err(NetError::Rejected(format!("{} of {} answered", reply.from, reply.cluster)));
     }
     let incarnation = Incarnation::decode(&body[HELLO_BYTES..]);
-    // It is at its own address: which start it is, it says itself.
+    // The node that responds at its own address is authoritative for its start id, so skip that check.
     let admission = peer_versions.admit(reply.from, Incarnation { start_id: 0, ..incarnation });
     admission.map_err(|error| NetError::Security(error.to_string()))?;
     let disk_check = peer_versions.compare_disks((hello.from, reply.from), &body[HELLO_BYTES..], true);
@@ -95,7 +98,8 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     Ok(protocol)
 }
 
-/// The listener's half: hears the hello, checks it, answers it or says why not.
+/// Performs the listener's side of the handshake: reads and validates the hello, then replies with a hello or
+/// a rejection reason.
 pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     stream: &mut S,
     local: (ClusterId, NodeId),

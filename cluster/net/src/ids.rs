@@ -1,8 +1,8 @@
-//! What nodes and clusters are called.
+//! Node and cluster identifiers.
 
 use std::fmt;
 
-/// Names a node for ever: a wiped node comes back under a new one.
+/// The permanent id of a node. A wiped node must rejoin under a new id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct NodeId(pub u64);
 
@@ -12,7 +12,7 @@ impl fmt::Display for NodeId {
     }
 }
 
-/// Names a cluster, drawn when it is founded, so that nodes of two clusters never mix.
+/// A cluster id, generated randomly at bootstrap so that nodes of different clusters never mix.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct ClusterId(pub u128);
 

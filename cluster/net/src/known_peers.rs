@@ -1,29 +1,31 @@
-//! Whether a caller with a node's id is that node.
+//! Verifies that a caller presenting a node id really is that node.
 //!
-//! An id alone says little: a node that lost its disk comes back without the votes that it gave, a folder that was copied runs
-//! twice, one that was replaced is started again. Each of them could give a vote a second time. So a node says in its hello which
-//! folder it runs on and which start it is, both drawn at random, and its peers hold that against what they know.
+//! An id alone is not enough: a node may return after losing its disk and the votes recorded on it, a copied
+//! data directory may run twice, or a replaced node may be restarted. Each of these could vote a second time.
+//! A node's hello therefore includes a data directory id and a start id, both random, which its peers compare
+//! with their records.
 //!
-//! **Invariants.** A node of an earlier release says neither and is taken in as before. What a node answers at its own address is
-//! the truth about it; a caller with another start meanwhile is a copy.
+//! **Invariants.** A node of an earlier release sends neither id and is admitted as before. The response from
+//! a node's own address is authoritative; a concurrent caller with a different start id is a copy.
 
 use crate::{NetError, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// So long what a node has answered at its address counts. It is asked once a second; one that is started again takes longer.
+/// How long a start id observed at a node's address stays valid. Nodes are polled once a second, and a
+/// restart takes longer than that.
 const OBSERVATION_TTL: Duration = Duration::from_millis(1_500);
 
-/// So long it is told that somebody was refused; one who goes on trying is told of for longer.
+/// How long a rejection is reported. Each further attempt extends the period.
 const REJECTION_TTL: Duration = Duration::from_secs(10);
 
-/// What a node says of itself beside its id; nought where it says nothing.
+/// Identifies a running instance of a node, in addition to its id. Zero means not provided.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Incarnation {
-    /// Drawn when its data folder was begun.
+    /// Generated randomly when the data directory was initialised.
     pub data_dir_id: u64,
-    /// Drawn at each start.
+    /// Generated randomly at each start.
     pub start_id: u64,
 }
 
@@ -37,7 +39,7 @@ impl Incarnation {
         bytes
     }
 
-    /// From what follows a hello; nothing follows that of an earlier release.
+    /// Decodes the bytes that follow a hello. Earlier releases send none.
     pub(crate) fn decode(bytes: &[u8]) -> Self {
         let u64_at = |offset: usize| bytes.get(offset..).and_then(<[u8]>::first_chunk::<8>);
         let u64_at = |offset| u64_at(offset).map_or(0, |bytes| u64::from_le_bytes(*bytes));
@@ -45,7 +47,7 @@ impl Incarnation {
     }
 }
 
-/// What a node is told that has lost its disk.
+/// Returns the rejection message for a node that has lost its disk.
 pub fn data_dir_mismatch_message(node: NodeId) -> String {
     format!(
         "{node} comes with another data folder than it had: with that it lost the votes that it gave. Start it on its own folder, or put \
@@ -54,44 +56,45 @@ pub fn data_dir_mismatch_message(node: NodeId) -> String {
     )
 }
 
-/// What the cluster's directory says of its nodes, by their ids.
+/// The cluster directory's records of its nodes, keyed by node id.
 #[derive(Clone, Default, Debug)]
 pub struct Peers {
-    /// The folder that each runs on, as far as it is known.
+    /// Each node's data directory id, if known.
     pub data_dir_ids: BTreeMap<u64, u64>,
-    /// Where each is reached: also by groups whose members were written down with another address.
+    /// Each node's address. Also used by groups whose membership records a different address.
     pub addresses: BTreeMap<u64, String>,
-    /// Who was replaced or removed.
+    /// Nodes that were replaced or removed.
     pub removed: BTreeSet<u64>,
 }
 
-/// What a node knows of its peers.
+/// A node's view of its peers.
 #[derive(Default, Debug)]
 pub(crate) struct KnownPeers {
-    /// The folder that each of them runs on, as the directory has it.
+    /// Each peer's data directory id, according to the cluster directory.
     data_dir_ids: BTreeMap<u64, u64>,
-    /// Where each of them is, as the directory has it.
+    /// Each peer's address, according to the cluster directory.
     addresses: BTreeMap<u64, String>,
-    /// Who was replaced or removed.
+    /// Nodes that were replaced or removed.
     removed: BTreeSet<u64>,
-    /// What each answered last at its own address.
+    /// The start id last observed at each peer's own address, and when.
     observed: BTreeMap<u64, (u64, Instant)>,
-    /// Why each peer could not be reached last, and whether it has refused this node.
+    /// The last connection error for each peer, and whether it was a rejection of this node.
     errors: BTreeMap<u64, (bool, String)>,
-    /// Who was not taken for the node that it says it is, why, and when it tried last.
+    /// Callers that failed the identity check, with the reason and the time of their last attempt.
     rejected: BTreeMap<u64, (String, Instant)>,
-    /// Who runs on an older copy of its disk, and why that is known; until it comes with its newest, or is replaced.
+    /// Peers running on an outdated copy of their disk, with the evidence. An entry stays until the peer
+    /// returns with its newest disk or is replaced.
     stale: BTreeMap<u64, String>,
 }
 
-/// A refusal's words begin with the name of their kind.
+/// Strips the error kind prefix from a rejection message.
 fn strip_kind_prefix(reason: &str) -> String {
     reason.strip_prefix("refused: ").unwrap_or(reason).to_owned()
 }
 
 impl KnownPeers {
     pub(crate) fn update(&mut self, peers: Peers) {
-        // What was wrong with one that has been replaced since is put right.
+        // Replacing a node resolves its earlier problems.
         self.rejected.retain(|node, _| self.removed.contains(node) || !peers.removed.contains(node));
         self.stale.retain(|node, _| !peers.removed.contains(node));
         (self.data_dir_ids, self.addresses, self.removed) = (peers.data_dir_ids, peers.addresses, peers.removed);
@@ -103,7 +106,7 @@ impl KnownPeers {
 
     pub(crate) fn observe(&mut self, node: NodeId, incarnation: Incarnation) {
         let previous = self.observed.insert(node.0, (incarnation.start_id, Instant::now()));
-        // It was started again, faster than its former start was forgotten: it was no copy.
+        // The node restarted before its previous start id expired, so the rejected caller was not a copy.
         if previous.is_some_and(|(start_id, _)| start_id != incarnation.start_id) {
             self.rejected.remove(&node.0);
         }
@@ -118,7 +121,7 @@ impl KnownPeers {
             Some(error) => {
                 let is_rejection = matches!(error, NetError::Rejected(_));
                 if !is_rejection {
-                    // Who answers nothing at its address may have been started again.
+                    // A peer that is unresponsive at its address may have restarted.
                     self.forget_start_id(peer);
                 }
                 self.errors.insert(peer.0, (is_rejection, error.to_string()));
@@ -138,28 +141,28 @@ impl KnownPeers {
         rejections.map(|(node, (_, reason))| (*node, strip_kind_prefix(reason))).collect()
     }
 
-    /// Who was refused lately, and why.
+    /// Returns the recently rejected peers with the reasons.
     pub(crate) fn rejected(&self) -> Vec<(u64, String)> {
         let recent = self.rejected.iter().filter(|(_, (_, at))| at.elapsed() < REJECTION_TTL);
-        // That its disk is old says all.
+        // For a peer with a stale disk, report only that.
         let recent = recent.filter(|(node, _)| !self.stale.contains_key(node));
         let recent = recent.map(|(node, (reason, _))| (*node, strip_kind_prefix(reason)));
         recent.chain(self.stale.iter().map(|(node, reason)| (*node, reason.clone()))).collect()
     }
 
-    /// A peer runs on an older copy of its disk.
+    /// Records that a peer runs on an outdated copy of its disk.
     pub(crate) fn mark_stale(&mut self, peer: NodeId, reason: String) {
         if !self.removed.contains(&peer.0) {
             self.stale.insert(peer.0, reason);
         }
     }
 
-    /// A peer runs on its newest disk.
+    /// Records that a peer runs on its newest disk.
     pub(crate) fn clear_stale(&mut self, peer: NodeId) {
         self.stale.remove(&peer.0);
     }
 
-    /// Takes the caller for that node, or says why not.
+    /// Admits the caller as `node`, or returns the rejection reason.
     pub(crate) fn admit(&mut self, node: NodeId, incarnation: Incarnation) -> Result<(), NetError> {
         let admitted = self.check(node, incarnation);
         if let Err(error) = &admitted {

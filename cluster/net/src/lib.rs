@@ -1,19 +1,20 @@
-//! Node to node: frames over TCP (or another [`Wire`]), with TLS, in lanes.
+//! Node-to-node transport: frames over TCP (or another [`Transport`]), with TLS, on separate streams.
 //!
-//! A *lane* is a connection with one purpose, so that a snapshot never delays a heartbeat and a heartbeat never
-//! waits behind a megabyte of entries. Within a lane frames keep their order, and many requests are under way at
-//! once, told apart by their id.
+//! A *stream* is a connection dedicated to one kind of traffic, so that a heartbeat never waits behind a
+//! snapshot or a megabyte of log entries. Frames on a stream stay in order. Many requests can be in flight at
+//! once and are distinguished by id.
 //!
-//! **Invariants.** A frame is handed on only if the checksums over its header and its body are right. A length is
-//! believed only after the header's checksum. Everything is bounded: the body by its lane's limit, the frames that
-//! wait to be sent, the connections, the time that a stranger may take to say who he is. A peer speaks only after
-//! a [`hello`](Hello) that names protocol, cluster, sender and receiver, and with TLS only under the name that its
-//! certificate bears.
+//! **Invariants.** A frame is delivered only if its header and body checksums are valid. A length is trusted
+//! only after the header checksum is verified. Everything is bounded: the body size (per stream), the send
+//! queue, the number of connections and the handshake time. A peer can send only after a [`hello`](Hello)
+//! that names the protocol, cluster, sender and recipient, and with TLS only under the name in its
+//! certificate.
 //!
-//! Deliberately absent: what the frames say (the replication's business), retries (the caller knows whether a
-//! request may be sent twice), discovery.
+//! Deliberately out of scope: the meaning of frames (defined by the replication layer), retries (only the
+//! caller knows whether a request is idempotent) and discovery.
 //!
-//! Tested in `tests/net.rs`: exchange, order, limits, garbled and truncated frames, strangers.
+//! `tests/net.rs` covers request-response exchange, ordering, limits, corrupt and truncated frames, and
+//! unknown peers.
 
 mod authority;
 mod connection;

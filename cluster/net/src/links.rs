@@ -1,7 +1,9 @@
-//! The side that calls: one connection for each peer and lane, made when it is needed, made anew when it breaks.
+//! Outbound connections: one per peer and stream kind, established on demand and re-established after a
+//! failure.
 //!
-//! Nothing is sent twice from here. When a connection breaks, every call under way on it fails, and its caller
-//! decides. While a peer cannot be reached, calls to it fail at once, but for one attempt each back-off.
+//! This module never retries. When a connection breaks, every call in flight on it fails and the caller
+//! decides what to do. While a peer is unreachable, calls to it fail immediately, except for one connection
+//! attempt per backoff interval.
 
 use crate::connection::{HANDSHAKE_SECONDS_MAX, QUEUE_FRAMES_MAX, write_all};
 use crate::frame::{self, Frame, FrameBody, Kind, StreamKind};
@@ -17,14 +19,15 @@ use std::time::Duration;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
-/// Answers that may wait for one asker. A peer that sends more than was asked for loses the connection.
+/// Maximum number of responses buffered for one call. A peer that sends more than was requested is
+/// disconnected.
 const RESPONSES_MAX: usize = 1_024;
 const BACKOFF_INITIAL: Duration = Duration::from_millis(20);
 const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
 type PendingCalls = Arc<Mutex<HashMap<u64, mpsc::Sender<Frame>>>>;
 
-/// All of a node's connections to its peers.
+/// The pool of a node's outbound connections to its peers.
 #[derive(Clone)]
 pub struct Links {
     shared: Arc<LinkContext>,
@@ -40,18 +43,19 @@ struct LinkContext {
 }
 
 impl Links {
-    /// For a node that speaks as `own`, over TCP.
+    /// Creates a pool that connects over TCP as node `local_id`.
     pub fn new(cluster: ClusterId, local_id: NodeId, security: Security) -> Self {
         Self::over(Arc::new(Tcp), cluster, local_id, security)
     }
 
-    /// The same over any wire.
+    /// Creates a pool that connects over the given transport.
     pub fn over(wire: Arc<dyn Transport>, cluster: ClusterId, local_id: NodeId, security: Security) -> Self {
         let (peer_versions, links) = (PeerVersions::default(), Mutex::default());
         Self { shared: Arc::new(LinkContext { cluster, local_id, security, wire, peer_versions, links }) }
     }
 
-    /// For a node that says this of itself; connections of before are not taken along.
+    /// Returns a new pool that announces the given versions and identity. Existing connections are not
+    /// carried over.
     #[must_use]
     pub fn with_peer_versions(&self, peer_versions: PeerVersions) -> Self {
         let LinkContext { cluster, local_id, .. } = *self.shared;
@@ -61,12 +65,12 @@ impl Links {
         }
     }
 
-    /// What this node says of itself.
+    /// Returns the versions and identity that this node announces.
     pub fn peer_versions(&self) -> &PeerVersions {
         &self.shared.peer_versions
     }
 
-    /// The connection to a peer; not dialled before something is sent.
+    /// Returns the connection to a peer. It is established lazily, on the first send.
     pub fn link(&self, to: NodeId, address: &str, lane: StreamKind) -> Link {
         let mut links = self.shared.links.lock().unwrap_or_else(PoisonError::into_inner);
         let link = links.entry((to, address.to_owned(), lane)).or_insert_with(|| {
@@ -77,7 +81,8 @@ impl Links {
         link.clone()
     }
 
-    /// A connection of its own to this very address, whatever the directory says of the node.
+    /// Returns a dedicated connection to exactly this address, ignoring the node's address in the cluster
+    /// directory.
     pub fn link_to_address(&self, to: NodeId, address: &str, lane: StreamKind) -> Link {
         let release = self.shared.peer_versions.release();
         let hello = Hello { cluster: self.shared.cluster, from: self.shared.local_id, to, lane, release };
@@ -85,7 +90,7 @@ impl Links {
     }
 }
 
-/// One connection, shared by all who speak on its lane.
+/// A connection shared by all callers that use its stream.
 #[derive(Clone)]
 pub struct Link {
     queue: mpsc::Sender<Frame>,
@@ -115,12 +120,12 @@ impl Link {
         Self { queue, pending_calls, next_id: Arc::new(AtomicU64::new(1)), address, protocol }
     }
 
-    /// The protocol that both ends speak; the oldest that this node knows while there is no connection.
+    /// Returns the negotiated protocol version, or the oldest one that this node supports while disconnected.
     pub fn protocol(&self) -> u16 {
         self.protocol.load(Ordering::Relaxed)
     }
 
-    /// Begins an exchange of frames under an id of its own.
+    /// Starts an exchange of frames under a new id.
     pub fn open(&self) -> LinkCall {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let (sender, responses) = mpsc::channel(RESPONSES_MAX);
@@ -128,7 +133,7 @@ impl Link {
         LinkCall { link: self.clone(), id, responses, sends_end_on_drop: false }
     }
 
-    /// One question, one answer.
+    /// Sends one request and waits for one response.
     pub async fn call(
         &self,
         kind: Kind,
@@ -151,7 +156,7 @@ impl Link {
     }
 }
 
-/// An exchange under way.
+/// An exchange of frames in progress.
 pub struct LinkCall {
     link: Link,
     id: u64,
@@ -166,7 +171,7 @@ impl LinkCall {
         self.link.queue.send(frame).await.map_err(|_| self.link.disconnected_error())
     }
 
-    /// The next answer.
+    /// Receives the next response.
     pub async fn next(&mut self) -> Result<Frame, NetError> {
         let frame = self.responses.recv().await.ok_or_else(|| self.link.disconnected_error())?;
         if frame.kind == Kind::FAILED {
@@ -176,13 +181,13 @@ impl LinkCall {
         Ok(frame)
     }
 
-    /// Tells the other side, when this is dropped, that no more answers are wanted: for exchanges that the other
-    /// side keeps something for.
+    /// Arranges to notify the peer on drop that no more responses are needed. Use it for exchanges for which
+    /// the peer holds state.
     pub fn send_end_on_drop(&mut self) {
         self.sends_end_on_drop = true;
     }
 
-    /// A sender of its own, for a task that sends while another one receives.
+    /// Returns a separate sender, so that one task can send while another receives.
     pub fn sender(&self) -> CallSender {
         CallSender { link: self.link.clone(), id: self.id }
     }
@@ -196,7 +201,7 @@ pub struct CallSender {
 }
 
 impl CallSender {
-    /// As [`LinkCall::send`].
+    /// Same as [`LinkCall::send`].
     pub async fn send(&self, kind: Kind, group: u32, body: FrameBody) -> Result<(), NetError> {
         let frame = Frame { kind, group, id: self.id, body };
         self.link.queue.send(frame).await.map_err(|_| self.link.disconnected_error())
@@ -207,7 +212,8 @@ impl Drop for LinkCall {
     fn drop(&mut self) {
         self.link.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).remove(&self.id);
         if self.sends_end_on_drop {
-            // A full queue loses the end; the other side then keeps a little until the connection breaks.
+            // If the queue is full, the end frame is dropped and the peer retains a little state until the
+            // connection closes.
             let _lost = self.link.queue.try_send(Frame {
                 kind: Kind::END,
                 group: 0,
@@ -221,7 +227,7 @@ impl Drop for LinkCall {
 struct Dialler {
     hello: Hello,
     address: Arc<str>,
-    /// Whether it is to go there and nowhere else.
+    /// Whether to dial only `address`, ignoring the cluster directory.
     is_address_pinned: bool,
     security: Security,
     wire: Arc<dyn Transport>,
@@ -245,7 +251,7 @@ impl Dialler {
                             end_reason = self.run_connection(pipe, first, &mut frames) => end_reason,
                             error = security::revoked(peer.as_ref()) => error.to_string(),
                         };
-                        // Who answers next may be of another release.
+                        // The peer may run a different release on the next connection.
                         self.protocol.store(self.hello.release.protocol_min, Ordering::Relaxed);
                         tracing::debug!(peer = %self.address, lane = ?self.hello.lane, end = end_reason, "connection ended");
                     }
@@ -256,16 +262,17 @@ impl Dialler {
                 }
                 not_before = Instant::now() + backoff;
             }
-            // Callers that still wait will get no answer; what is still queued was never sent.
+            // Fail all pending calls. Frames that are still queued were never sent.
             while frames.try_recv().is_ok() {}
             self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).clear();
         }
     }
 
-    /// That a peer is down is nothing special; that it refuses this node is for the operator, once for each reason.
+    /// Records and logs a connection error. A peer being down is routine, but a rejection of this node is
+    /// logged as a warning, once per reason.
     fn record_error(&self, error: &NetError) {
         let reason = error.to_string();
-        // On whichever connection it was told last.
+        // Deduplicate across all connections to this peer.
         let is_repeated = self.peer_versions.last_error(self.hello.to).as_deref() == Some(reason.as_str());
         self.peer_versions.record_connect_result(self.hello.to, Some(error));
         if matches!(error, NetError::Rejected(_)) && !is_repeated {
@@ -288,7 +295,7 @@ impl Dialler {
     }
 
     async fn connect(&self) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
-        // A node may have moved since a group's membership was written down.
+        // The node's address may have changed since the group's membership was recorded.
         let current_address = if self.is_address_pinned { None } else { self.peer_versions.address_of(self.hello.to) };
         let stream = self.wire.dial(current_address.as_deref().unwrap_or(&self.address)).await?;
         match &self.security {
@@ -304,7 +311,7 @@ impl Dialler {
         }
     }
 
-    /// Until either half ends; says which and why.
+    /// Runs the connection until the read or write half ends, and returns the reason.
     async fn run_connection(&self, pipe: BoxedStream, first: Frame, frames: &mut mpsc::Receiver<Frame>) -> String {
         let (mut read_half, write_half) = tokio::io::split(pipe);
         let (queue, mut queued) = mpsc::channel(QUEUE_FRAMES_MAX);
@@ -346,7 +353,7 @@ impl Dialler {
         let sender = self.pending_calls.lock().unwrap_or_else(PoisonError::into_inner).get(&frame.id).cloned();
         let Some(sender) = sender else { return Ok(()) };
         match sender.try_send(frame) {
-            // A closed channel is a caller that has lost patience.
+            // A closed channel means that the caller timed out.
             Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => Ok(()),
             Err(mpsc::error::TrySendError::Full(_)) => Err("the peer sends more than was asked for"),
         }

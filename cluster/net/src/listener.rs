@@ -1,4 +1,4 @@
-//! The side that is called: takes connections in, hears who they are, and hands their frames on in order.
+//! The server side: accepts connections, identifies the peers, and dispatches their frames in order.
 
 use crate::connection::{HANDSHAKE_SECONDS_MAX, QUEUE_FRAMES_MAX, write_all};
 use crate::frame::{self, Frame, FrameBody, Kind, StreamKind};
@@ -14,41 +14,41 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc, watch};
 
-/// Connections at once; more are closed unheard.
+/// Maximum number of concurrent connections. Further ones are closed without being read.
 const CONNECTIONS_MAX: usize = 1_024;
 
-/// Makes a session for each connection.
+/// Creates a session for each connection.
 pub trait SessionFactory: Send + Sync + 'static {
-    /// A peer has said who it is and what for.
+    /// Opens a session once a peer has sent its identity and the purpose of the connection.
     fn open(&self, hello: &Hello, outbox: Outbox) -> Box<dyn Session>;
 }
 
-/// What happens to the frames of one connection.
+/// Handler for the frames of one connection.
 pub trait Session: Send {
-    /// Called for each frame, in order; the next one is read only after this is done.
+    /// Handles one frame. Frames arrive in order, and the next is read only after this call completes.
     fn receive<'a>(&'a mut self, frame: Frame) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
 }
 
-/// Where answers go. Cheap to clone; dead once the connection is.
+/// Queue for response frames. Cheap to clone; unusable once the connection has closed.
 #[derive(Clone)]
 pub struct Outbox {
     queue: mpsc::Sender<Frame>,
 }
 
 impl Outbox {
-    /// Sends one frame back; `false` once the connection is gone.
+    /// Sends one response frame. Returns `false` if the connection has closed.
     pub async fn send(&self, frame: Frame) -> bool {
         self.queue.send(frame).await.is_ok()
     }
 
-    /// Answers a request with the reason why it cannot be served.
+    /// Responds to a request with the reason why it cannot be served.
     pub async fn fail(&self, group: u32, id: u64, reason: &str) -> bool {
         self.send(Frame { kind: Kind::FAILED, group, id, body: FrameBody::from(reason.as_bytes().to_vec()) })
             .await
     }
 }
 
-/// Dropped, it stops the listener and every connection that it took in.
+/// Handle that stops the listener and all its accepted connections when dropped.
 pub struct ListenerHandle {
     _signal: watch::Sender<()>,
     address: SocketAddr,
@@ -56,18 +56,19 @@ pub struct ListenerHandle {
 }
 
 impl ListenerHandle {
-    /// The address listened on, its port drawn where none was named.
+    /// Returns the bound address, including the assigned port if none was specified.
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Connections that were refused so far: strangers, garbled or truncated frames, other versions.
+    /// Returns the number of connections rejected so far: unknown peers, malformed or truncated frames,
+    /// incompatible versions.
     pub fn rejected_connections(&self) -> u64 {
         self.rejected_connections.load(Ordering::Relaxed)
     }
 }
 
-/// See the module.
+/// Listener for peer connections. See the module documentation.
 pub struct Listener {
     acceptor: Box<dyn Acceptor>,
     local: (ClusterId, NodeId),
@@ -76,7 +77,7 @@ pub struct Listener {
 }
 
 impl Listener {
-    /// Listens on TCP; plaintext is allowed on loopback only.
+    /// Binds a TCP listener. Plaintext is allowed on loopback only.
     pub async fn bind(
         address: SocketAddr,
         cluster: ClusterId,
@@ -86,7 +87,7 @@ impl Listener {
         Self::bind_on(&Tcp, address, cluster, local, security).await
     }
 
-    /// Listens on any wire.
+    /// Binds a listener on the given transport.
     pub async fn bind_on(
         wire: &dyn Transport,
         address: SocketAddr,
@@ -101,13 +102,13 @@ impl Listener {
         Ok(Self { acceptor, local: (cluster, local), security, versions: PeerVersions::default() })
     }
 
-    /// For a node that says this of itself.
+    /// Sets the versions and identity that this node advertises.
     #[must_use]
     pub fn with_versions(self, versions: PeerVersions) -> Self {
         Self { versions, ..self }
     }
 
-    /// Takes connections in until the answer is dropped.
+    /// Accepts connections until the returned handle is dropped.
     pub fn serve(self, sessions: Arc<dyn SessionFactory>) -> Result<ListenerHandle, NetError> {
         let (signal, stopped) = watch::channel(());
         let rejected_connections = Arc::new(AtomicU64::new(0));
@@ -129,7 +130,7 @@ impl Listener {
                 _changed = stopped.changed() => return,
                 accepted = self.acceptor.accept() => accepted,
             };
-            // Out of descriptors, or a connection that was reset while it waited: neither is a reason to stop.
+            // Either file descriptors ran out or a queued connection was reset. Neither is fatal.
             let Ok((stream, peer)) = accepted else {
                 tokio::time::sleep(Duration::from_millis(10)).await;
                 continue;
@@ -150,7 +151,7 @@ impl Listener {
                 if let Err(error) = result {
                     rejected_connections.fetch_add(1, Ordering::Relaxed);
                     count_rejected(error.class());
-                    // A refused peer tries again, several times a second.
+                    // Rate-limit the log: a rejected peer retries several times a second.
                     if let Some(occurrences) = log_limiter.count(format!("{}: {error}", peer.ip())) {
                         tracing::warn!(%peer, fault = %error, times = occurrences, "a peer's connection was refused or broken off");
                     }
@@ -165,7 +166,7 @@ fn count_rejected(reason: &'static str) {
     metrics::counter!("fen_connections_refused_total", "door" => "peers", "reason" => reason).increment(1);
 }
 
-/// One connection, from the handshake to its end.
+/// Serves one connection from the handshake until it closes.
 async fn handle_connection(
     stream: BoxedStream,
     local: (ClusterId, NodeId),
@@ -205,7 +206,7 @@ async fn exchange(
     tokio::select! { result = read => result, result = write_all(writer, stream_kind, &mut queued) => result }
 }
 
-/// The stream after the handshake, and who is at its other end.
+/// Performs the TLS handshake, if TLS is enabled, and returns the stream and the peer's identity.
 async fn tls_handshake(stream: BoxedStream, security: Security) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
     match security {
         Security::Plain => Ok((stream, None)),

@@ -1,23 +1,24 @@
-//! Errors that come again and again are told once a minute, with their number.
+//! Log rate limiting: a recurring error is reported once a minute, with its count.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The same is told again after this.
+/// Minimum interval between two reports of the same error.
 const REPORT_INTERVAL: Duration = Duration::from_mins(1);
-/// So many kinds of errors are remembered.
+/// Maximum number of distinct errors tracked.
 const KINDS_MAX: usize = 1_000;
 
-/// Errors that repeat.
+/// Rate limiter for recurring errors.
 #[derive(Default)]
 pub struct LogRateLimiter {
     reported: Mutex<HashMap<String, (Instant, u64)>>,
 }
 
 impl LogRateLimiter {
-    /// Whether this is to be told now: then how often it came since it was told last.
+    /// Records an occurrence. If the error is due to be reported, returns the number of occurrences since its
+    /// last report.
     pub fn count(&self, kind: String) -> Option<u64> {
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
         if reported.len() >= KINDS_MAX {
@@ -33,7 +34,7 @@ impl LogRateLimiter {
                 *reported_at = Instant::now();
                 Some(std::mem::take(count) + 1)
             }
-            // Where everybody is new, silence is better than a full disk.
+            // When flooded with distinct errors, drop them rather than fill the disk.
             None if is_full => None,
             None => {
                 reported.insert(kind, (Instant::now(), 0));

@@ -1,29 +1,31 @@
-//! Which versions there are, what each of them changed, and whether two nodes understand each other. **This is the one place
-//! that says so.**
+//! Defines the protocol and behaviour versions, what each one changed, and whether two nodes are compatible.
+//! **This is the single source of truth.**
 //!
-//! **Protocol**: how nodes talk. Two nodes speak the newest version that both know, so nodes of two releases that follow each
-//! other work together, in any order of their renewal.
+//! **Protocol**: the wire format between nodes. Two nodes use the newest version that both support, so nodes
+//! of consecutive releases interoperate and can be upgraded in any order.
 //!
-//! | version | since then |
+//! | version | changes |
 //! |---|---|
-//! | 3 | a hello says which versions its node knows |
-//! | 4 | what a shard is asked goes by its name, with the message that a client sent (`fen_cluster`'s `cluster/src/ask/reads.rs`). A heartbeat is a question of its own (`fen_raft`'s `cluster/raft/src/network.rs`) |
-//! | 5 | a node sends one heartbeat for all groups without traffic that it leads (`fen_raft`'s `cluster/raft/src/idle.rs`). Before a snapshot a leader says where its terms began (`cluster/raft/src/term_starts.rs`) |
+//! | 3 | the hello message lists the versions that the node supports |
+//! | 4 | shard queries are identified by name and carry the client's original message (`fen_cluster`'s `cluster/src/peer_request/reads.rs`). A heartbeat is a separate request type (`fen_raft`'s `cluster/raft/src/network.rs`) |
+//! | 5 | a node sends a single heartbeat for all idle groups that it leads (`fen_raft`'s `cluster/raft/src/idle.rs`). Before sending a snapshot, a leader sends the start positions of its terms (`cluster/raft/src/term_starts.rs`) |
 //!
-//! **Behaviour**: what nodes make of the same log. All members must make the same of it, whichever release they run; so it is
-//! never the binary that decides, but the version in force: state of the directory and, in each shard's own log, a command
-//! from which on it counts. `fen cluster upgrade` raises it when every node knows the next one.
+//! **Behaviour**: how nodes interpret the log. All replicas must derive the same state from it, whichever
+//! release they run. The active version therefore decides, never the binary. It is recorded in the cluster
+//! directory and, in each shard's own log, by a command that marks where it takes effect.
+//! `fen cluster upgrade` raises it once every node supports the next version.
 //!
-//! | version | since then |
+//! | version | changes |
 //! |---|---|
-//! | 1 | the first |
-//! | 2 | corrected rules of the books; `fen_book::behaviour` has them, as ledgers without a cluster go by them too. A shard's time that is ahead of its leader's clock goes half as fast (`fen_cluster`'s `cluster/src/shard/books/time.rs`). Nodes can be removed, can move, and are known by their data folder. Nodes tell each other log times (`fen_cluster`'s `cluster/src/log_time.rs`), and the directory's log has entries that bear one. The directory keeps grants and proposals, and entries of a shard's log name their callers |
-//! | 3 | deposits: products in the directory, and commands about them. Payments that books have ordered for receivables bear a mark between shards (`fen_cluster`'s `cluster/src/shard/crossing/orders.rs`) |
-//! | 4 | corrected rules of the books for savings that are closed, for decisions from shared facts, and for what is held when a spending rule ends; loans are paid out with their decisions. `fen_book::behaviour` has them |
-//! | 5 | corrected rules of the books; `fen_book::behaviour` has them. Nodes that know it tell followers of no commit before their own disk has the entries (`fen_raft`'s `cluster/raft/src/peer_logs.rs`). The directory's log holds what somebody submits against the sum of their day (`fen_cluster`'s `cluster/src/directory/submitted_sums.rs`) |
+//! | 1 | initial version |
+//! | 2 | corrected ledger rules, listed in `fen_book::behaviour` because standalone ledgers follow them too. A shard's time advances at half speed while it is ahead of its leader's clock (`fen_cluster`'s `cluster/src/shard/books/time.rs`). Nodes can be removed or moved, and are identified by their data directory. Nodes exchange log times (`fen_cluster`'s `cluster/src/log_time.rs`), and the cluster directory's log has entries that carry one. The cluster directory stores grants and proposals, and shard log entries record their callers |
+//! | 3 | deposits: products in the cluster directory, and commands for them. Cross-shard payments that the ledger ordered for receivables carry a flag (`fen_cluster`'s `cluster/src/shard/cross_shard_transfer/steps.rs`) |
+//! | 4 | corrected ledger rules for closed savings accounts, for decisions based on shared facts, and for holds that remain when a spending rule ends; loans are disbursed with their decisions. See `fen_book::behaviour` |
+//! | 5 | corrected ledger rules; see `fen_book::behaviour`. Nodes that support this version do not report a commit to followers before the entries are on their own disk (`fen_raft`'s `cluster/raft/src/peer_logs.rs`). The cluster directory's log checks a user's submissions against their daily total (`fen_cluster`'s `cluster/src/directory/daily_limits.rs`) |
 //!
-//! A change of what an entry of a log does, a new command and a new change of the directory each add a line here, ask the
-//! books for their version where the old and the new way part, and propose nothing that the version in force does not know.
+//! Any change to the effect of a log entry, any new command and any new kind of cluster directory change must
+//! add a row here, check the ledger's version where the old and new behaviour diverge, and propose nothing
+//! that the active version does not support.
 
 use crate::known_peers::{KnownPeers, Peers, Incarnation};
 use crate::stale_disk::{DiskHistory, LocalDisk, StaleDisk};
@@ -32,22 +34,22 @@ use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
-/// What one binary knows.
+/// The versions that a binary supports.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Release {
-    /// The oldest protocol that it still speaks.
+    /// The oldest supported protocol version.
     pub protocol_min: u16,
-    /// The newest.
+    /// The newest supported protocol version.
     pub protocol: u16,
-    /// The newest behaviour; it knows all before.
+    /// The newest supported behaviour version. All earlier ones are supported too.
     pub behaviour: u16,
 }
 
 impl Release {
-    /// This one.
+    /// The current release.
     pub const CURRENT: Self = Self { protocol_min: 3, protocol: 5, behaviour: 5 };
 
-    /// What the next release will say of itself; for tests of a cluster that is being renewed.
+    /// The versions that the next release will advertise, for rolling upgrade tests.
     pub const NEXT: Self = Self {
         protocol_min: Self::CURRENT.protocol,
         protocol: Self::CURRENT.protocol + 1,
@@ -55,10 +57,10 @@ impl Release {
     };
 }
 
-/// The behaviour that a cluster begins with.
+/// The initial behaviour version of a cluster.
 pub const INITIAL_BEHAVIOUR: u16 = 1;
 
-/// What a node says of itself in every hello, and asks of its peers. Cheap to clone.
+/// The versions and identity that a node advertises in every hello and checks in its peers. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct PeerVersions {
     release: Release,
@@ -75,49 +77,50 @@ impl Default for PeerVersions {
 }
 
 impl PeerVersions {
-    /// For a node of this release.
+    /// Creates the state for a node running the given release.
     pub fn new(release: Release) -> Self {
         let (identity, disk, peers) = Default::default();
         Self { release, active_behaviour: Arc::new(AtomicU16::new(INITIAL_BEHAVIOUR)), identity, disk, peers }
     }
 
-    /// For one that runs on this folder, as this start.
+    /// Sets the node's identity: its data directory and current start.
     #[must_use]
     pub fn with_identity(self, identity: Incarnation) -> Self {
         Self { identity, ..self }
     }
 
-    /// For one that remembers what was on its disk and on its peers'.
+    /// Sets the store that records the known state of this node's disk and its peers' disks.
     #[must_use]
     pub fn with_disk_history(self, history: Arc<dyn DiskHistory>) -> Self {
         Self { disk: LocalDisk::new(history), ..self }
     }
 
-    /// Who this node is.
+    /// Returns this node's identity.
     pub fn identity(&self) -> Incarnation {
         self.identity
     }
 
-    /// Why this node runs on an older copy of its disk, once a peer knows that it does.
+    /// Returns a receiver that yields the reason once a peer detects that this node runs on a stale copy of
+    /// its disk.
     pub fn stale_disk(&self) -> watch::Receiver<Option<String>> {
         self.disk.stale()
     }
 
-    /// From now on this node votes and takes entries.
+    /// Marks this node as participating: from now on it votes and accepts entries.
     ///
     /// # Errors
-    /// Why it runs on an older copy of its disk, where that is known.
+    /// Returns the reason if the node is known to run on a stale copy of its disk.
     pub fn start_participating(&self) -> Result<(), String> {
         self.disk.start_participating()
     }
 
-    /// What a hello to a peer ends with.
+    /// Encodes the trailer of a hello to the given peer.
     pub(crate) fn hello_trailer(&self, to: NodeId) -> Vec<u8> {
         [&self.identity.encode()[..], &self.disk.hello_trailer(to)].concat()
     }
 
-    /// Whether this node and a peer run on their newest disks, by what follows the peer's hello. Who has answered a hello knows
-    /// what was seen of it.
+    /// Uses the trailer of a peer's hello to check that neither node runs on a stale disk. A peer that has
+    /// responded to a hello has learned what this node observed of its disk.
     pub(crate) fn compare_disks(
         &self,
         (local, peer): (NodeId, NodeId),
@@ -137,10 +140,10 @@ impl PeerVersions {
         Ok(())
     }
 
-    /// A peer has refused this node's hello.
+    /// Interprets a peer's rejection of this node's hello.
     pub(crate) fn parse_rejection(&self, nodes: (NodeId, NodeId), reason: &str) -> NetError {
         match self.disk.parse_rejection(nodes, reason) {
-            // It does not refuse this node: it would refuse anybody.
+            // The rejection is not specific to this node: the peer would reject any node.
             Some(StaleDisk::Peer(reason)) => {
                 self.peers().mark_stale(nodes.1, reason.clone());
                 NetError::Security(reason)
@@ -163,62 +166,62 @@ impl PeerVersions {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// From now on peers are known by this.
+    /// Replaces the list of known peers.
     pub fn set_peers(&self, peers: Peers) {
         self.peers().update(peers);
     }
 
-    /// Where a peer is, if the directory says so.
+    /// Returns a peer's address if the cluster directory has one.
     pub(crate) fn address_of(&self, node: NodeId) -> Option<String> {
         self.peers().address_of(node)
     }
 
-    /// A peer has answered at its own address.
+    /// Records that a peer has responded at its own address.
     pub fn record_response(&self, node: NodeId, identity: Incarnation) {
         self.peers().observe(node, identity);
     }
 
-    /// A peer has ended a connection: it may have been started again.
+    /// Records that a peer closed a connection, which may mean that it restarted.
     pub(crate) fn record_disconnect(&self, node: NodeId) {
         self.peers().forget_start_id(node);
     }
 
-    /// Whether a caller with a node's id is that node.
+    /// Verifies that a caller claiming a node id really is that node.
     pub(crate) fn admit(&self, node: NodeId, identity: Incarnation) -> Result<(), NetError> {
         self.peers().admit(node, identity)
     }
 
-    /// A peer cannot be reached, or has taken this node in.
+    /// Records that a peer is unreachable, or that it has accepted this node.
     pub(crate) fn record_connect_result(&self, peer: NodeId, error: Option<&NetError>) {
         self.peers().record_result(peer, error);
     }
 
-    /// Why a peer could not be reached last; nothing once it was.
+    /// Returns the last connection error for a peer, or `None` if it has been reached since.
     pub fn last_error(&self, peer: NodeId) -> Option<String> {
         self.peers().last_error(peer)
     }
 
-    /// Who was not taken for the node that it says it is, lately, and why.
+    /// Returns the callers that recently failed the node identity check, with the reasons.
     pub fn rejected_callers(&self) -> Vec<(u64, String)> {
         self.peers().rejected()
     }
 
-    /// Which peers refuse this node, and why.
+    /// Returns the peers that reject this node, with the reasons.
     pub fn rejections_by_peers(&self) -> Vec<(u64, String)> {
         self.peers().rejections()
     }
 
-    /// What this node knows.
+    /// Returns the versions that this node supports.
     pub fn release(&self) -> Release {
         self.release
     }
 
-    /// From now on the cluster behaves as this version.
+    /// Raises the cluster's active behaviour version to `behaviour`.
     pub fn activate_behaviour(&self, behaviour: u16) {
         self.active_behaviour.fetch_max(behaviour, Ordering::Relaxed);
     }
 
-    /// Whether a peer may talk with this node, and in which protocol.
+    /// Checks that a peer is compatible with this node and returns the protocol version to use.
     pub(crate) fn negotiate(&self, peer: Release) -> Result<u16, NetError> {
         let protocol = self.release.protocol.min(peer.protocol);
         if protocol < self.release.protocol_min.max(peer.protocol_min) {

@@ -1,7 +1,7 @@
-//! Who may speak to whom: mutual TLS under the cluster's own authority, or nothing at all on loopback.
+//! Peer authentication: mutual TLS under the cluster's own CA, or none on loopback.
 //!
-//! A node's certificate bears the name `node-<id>.fen`. Both sides present one; both check that it was signed by
-//! the cluster's authority, is not revoked, and bears the name that the other claims.
+//! A node's certificate is issued for the name `node-<id>.fen`. Each side presents a certificate and verifies
+//! that the other's is signed by the cluster CA, is not revoked, and matches the claimed name.
 
 use crate::credentials::{ClientAuth, Credentials, Pem, security_error};
 use crate::{NetError, NodeId, BoxedStream};
@@ -10,24 +10,24 @@ use rustls::pki_types::{CertificateDer, ServerName};
 use std::io;
 use x509_parser::extensions::GeneralName;
 
-/// The name in a node's certificate.
+/// Returns the DNS name in a node's certificate.
 pub fn node_name(node: NodeId) -> String {
     format!("node-{}.fen", node.0)
 }
 
-/// The name in every node's certificate under which clients trust whichever node they reach.
+/// The name shared by all node certificates, so that clients can trust whichever node they reach.
 pub const NODES_NAME: &str = "nodes.fen";
 
-/// How connections are protected.
+/// The security mode of connections.
 #[derive(Clone)]
 pub enum Security {
-    /// Not at all; only for loopback, and only when asked for.
+    /// No encryption or authentication. Loopback only, and only when explicitly requested.
     Plain,
     /// Mutual TLS.
     Mutual(Credentials),
 }
 
-/// Who is at the other end of a connection, as its certificate says.
+/// The identity of the remote end of a connection, as given by its certificate.
 pub struct RemoteIdentity {
     credentials: Credentials,
     chain: Vec<CertificateDer<'static>>,
@@ -38,19 +38,19 @@ impl RemoteIdentity {
         Self { credentials: credentials.clone(), chain: chain.unwrap_or_default().to_vec() }
     }
 
-    /// The certificate, DER; nothing where none was asked for.
+    /// Returns the DER-encoded certificate, or `None` if none was requested.
     pub fn certificate(&self) -> Option<&[u8]> {
         self.chain.first().map(AsRef::as_ref)
     }
 
-    /// Ends once that certificate is revoked: then the connection is to be closed.
+    /// Resolves once the certificate is revoked. The connection must then be closed.
     pub async fn revoked(&self) -> NetError {
         self.credentials.until_revoked(&self.chain).await;
         NetError::Security("the certificate at the other end has been revoked".to_owned())
     }
 }
 
-/// As [`OtherEnd::revoked`]; where there are no certificates it never ends.
+/// Like [`RemoteIdentity::revoked`], but never resolves if the connection has no certificates.
 pub(crate) async fn revoked(remote: Option<&RemoteIdentity>) -> NetError {
     match remote {
         Some(remote) => remote.revoked().await,
@@ -58,13 +58,13 @@ pub(crate) async fn revoked(remote: Option<&RemoteIdentity>) -> NetError {
     }
 }
 
-/// Tells a node's clients from strangers.
+/// TLS acceptor that authenticates a node's clients.
 #[derive(Clone)]
 pub struct ClientAcceptor(Credentials, ClientAuth);
 
 impl ClientAcceptor {
-    /// From the same texts as [`Security::mutual`]: both sides show a certificate of the authority. They agree on HTTP/2 or
-    /// HTTP/1.1.
+    /// Creates an acceptor from the same PEM inputs as [`Security::mutual`]. Both sides present a certificate
+    /// issued by the CA, and negotiate HTTP/2 or HTTP/1.1.
     pub fn new(
         ca: &str,
         certificate: &str,
@@ -74,12 +74,13 @@ impl ClientAcceptor {
         Ok(Self(Credentials::new(Pem::of(ca, certificate, key))?, callers))
     }
 
-    /// With credentials that are renewed while the node runs.
+    /// Creates an acceptor with credentials that can be renewed while the node runs.
     pub fn with_credentials(credentials: Credentials, callers: ClientAuth) -> Self {
         Self(credentials, callers)
     }
 
-    /// The stream of a client, and who they are, if they have shown a certificate.
+    /// Performs the handshake and returns the client's stream, and its identity if it presented a
+    /// certificate.
     pub async fn accept(&self, connection: BoxedStream) -> Result<(BoxedStream, RemoteIdentity), NetError> {
         let tls = self.0.client_acceptor(self.1).accept(connection).await;
         let tls = tls.map_err(|error| handshake_error("the caller", error))?;
@@ -88,7 +89,8 @@ impl ClientAcceptor {
     }
 }
 
-/// With TLS 1.3 a caller hears only after the handshake what the other end thinks of his certificate.
+/// Maps an I/O error to a handshake error. With TLS 1.3, a client learns only after the handshake that its
+/// certificate was rejected.
 pub(crate) fn map_handshake_error(error: NetError) -> NetError {
     match error {
         NetError::Io(error) => handshake_error("the peer", error),
@@ -101,7 +103,7 @@ pub(crate) fn map_handshake_error(error: NetError) -> NetError {
     }
 }
 
-/// Why a handshake failed, in words that say what to do; `other` is who is at the other end.
+/// Converts a handshake failure into an error with an actionable message. `other` names the remote end.
 pub(crate) fn handshake_error(other: &str, error: io::Error) -> NetError {
     if error.kind() != io::ErrorKind::InvalidData {
         return NetError::Io(error);
@@ -160,7 +162,7 @@ fn certificate_reason(other: &str, error: &rustls::Error) -> Option<String> {
 }
 
 impl Security {
-    /// Mutual TLS from the authority's certificate and this node's certificate and key, all in PEM.
+    /// Configures mutual TLS from the CA certificate and this node's certificate and key, all PEM-encoded.
     pub fn mutual(ca: &str, certificate: &str, key: &str) -> Result<Self, NetError> {
         Ok(Self::Mutual(Credentials::new(Pem::of(ca, certificate, key))?))
     }
@@ -177,7 +179,7 @@ impl Security {
     }
 }
 
-/// The names of hosts in the first certificate of a PEM text.
+/// Returns the DNS names in the first certificate of a PEM string.
 pub fn certificate_names(pem: &str) -> Vec<String> {
     let Ok(der) = CertificateDer::from_pem_slice(pem.as_bytes()) else { return Vec::new() };
     let Ok((_, certificate)) = x509_parser::parse_x509_certificate(&der) else { return Vec::new() };
@@ -195,7 +197,7 @@ mod tests {
     use crate::{CertificateAuthority, CertificateId};
     use std::sync::Arc;
 
-    /// What both ends say of a handshake: the one that is called, and the caller.
+    /// Runs a handshake and returns the outcome on the server and on the client.
     async fn handshake_outcomes(server: Pem, client: Pem, to: u64) -> [String; 2] {
         let (server, client) = (Credentials::new(server).unwrap(), Credentials::new(client).unwrap());
         let (server_io, client_io) = tokio::io::duplex(1 << 16);
@@ -250,7 +252,7 @@ mod tests {
     fn revocation_lists_are_numbered_and_cumulative() {
         let ca = CertificateAuthority::create().unwrap();
         let (key, request) = rcgen_request();
-        // Two certificates of one request are two.
+        // Two certificates issued from one signing request are distinct.
         let [first, second] =
             [(); 2].map(|()| ca.sign_request(&request, ("clerk", "fen://person/clerk"), 1).unwrap());
         assert!(key.contains("PRIVATE KEY"));
@@ -260,7 +262,8 @@ mod tests {
         let listed = |list: &str| crate::revoked_certificates(list).unwrap();
         let one = ca.revoke("", &first).unwrap();
         assert_eq!(listed(&one), [id(&first)].into());
-        // Within the same second, and from another copy of the folder, whose list is what the cluster knows.
+        // Revoke within the same second, and from another copy of the directory, whose list is the one known
+        // to the cluster.
         let other = ca.revoke("", &second).unwrap();
         let both = ca.revoke(&format!("{one}\n{other}"), &second).unwrap();
         assert_eq!(listed(&both), [id(&first), id(&second)].into());
@@ -294,7 +297,7 @@ mod tests {
         assert!(credentials.renew(mismatched).is_err(), "the key is still the old one");
         assert_eq!(credentials.expires_at(), Some(expiry));
         assert!(credentials.renew(second.clone()).unwrap());
-        // Issued within the same moments.
+        // Both were issued at almost the same time.
         let drift_seconds = credentials.expires_at().unwrap() - expiry - 85 * 86_400;
         assert!((0..60).contains(&drift_seconds), "{drift_seconds}");
 

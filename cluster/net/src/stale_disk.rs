@@ -1,13 +1,15 @@
-//! Disks that go back in time: whether a node runs on an older copy of its own disk.
+//! Disk rollback detection: determines whether a node runs on a stale copy of its own disk.
 //!
-//! An operator who restores the image of a machine brings back a node that has forgotten entries that it acknowledged and votes
-//! that it gave. It would vote and lead without them, and payments that were answered would be gone. So a node counts its starts,
-//! and remembers of each peer what was on its disk for certain. Each hello says what its sender has seen of the receiver: who
-//! lacks some of that runs on an older copy, says so to everybody, and takes part in nothing.
+//! Restoring a machine image brings back a node that has lost entries it acknowledged and votes it cast. It
+//! would vote and lead without them, and acknowledged payments would be lost. Each node therefore counts its
+//! starts and records what is known to have been on each peer's disk. Every hello carries what the sender has
+//! observed of the receiver. A node that lacks any of it runs on a stale copy: it reports this to all peers
+//! and stops participating.
 //!
-//! **Invariants.** Only what is never taken back counts: starts, votes, and entries that are committed. What was seen of another
-//! folder says nothing about this one. A start that was found out before it took part in anything is forgotten, so that the newest disk can
-//! be given back. A node of an earlier release says none of this, and passes over what it hears.
+//! **Invariants.** Only irrevocable facts count: starts, votes and committed entries. Observations of another
+//! data directory do not apply to this one. A start that is detected as stale before it participates is
+//! forgotten, so that the latest disk can be restored. A node of an earlier release sends none of this
+//! information and ignores it on receipt.
 
 use crate::NodeId;
 use crate::known_peers::{Incarnation, data_dir_mismatch_message};
@@ -17,63 +19,64 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
-/// Groups that a hello tells of at most: as many as there may be shards, and the directory.
+/// Maximum number of groups in a hello: the maximum number of shards, plus the cluster directory.
 const LOGS_MAX: usize = 4_096;
 
 /// One start of a node.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct NodeStart {
-    /// The data folder that it runs on.
+    /// The id of the data directory that the node runs on.
     pub data_dir_id: u64,
-    /// Which start of that folder, from 1; nought where it was not counted.
+    /// The start counter of that data directory, from 1. Zero if the start was not counted.
     pub number: u64,
-    /// Drawn at that start.
+    /// A random value generated at this start.
     pub nonce: u64,
 }
 
-/// What one group's log has held on a node's disk for certain.
+/// The state of one group's log that is known to have been on a node's disk.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct ObservedLog {
-    /// Which group.
+    /// The group id.
     pub group: u32,
-    /// The term of the furthest entry that is committed and that the node has acknowledged.
+    /// The term of the latest committed entry that the node has acknowledged.
     pub term: u64,
-    /// Its index.
+    /// The index of that entry.
     pub index: u64,
-    /// The latest term in which it has given its vote to the node that tells of it.
+    /// The latest term in which the node voted for the observing node.
     pub voted_term: u64,
 }
 
-/// What a node has seen of another one's disk.
+/// One node's observations of another node's disk.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct ObservedDisk {
     /// The latest start.
     pub start: NodeStart,
-    /// The logs on it.
+    /// The observed state of each log on the disk.
     pub logs: Vec<ObservedLog>,
 }
 
-/// What a node remembers of its own disk and of its peers'.
+/// A node's record of the state of its own disk and its peers' disks.
 pub trait DiskHistory: Send + Sync + Debug {
-    /// Which start of its folder this one is; nought where it could not be counted.
+    /// Returns the start counter of this node's data directory, or zero if the start could not be counted.
     fn start_number(&self) -> u64;
-    /// What was seen of a peer's disk.
+    /// Returns the observations of a peer's disk.
     fn observed(&self, peer: NodeId) -> ObservedDisk;
-    /// A peer has shown this start, and knows of those before.
+    /// Records that a peer has presented this start and is aware of its earlier ones.
     fn record_start(&self, peer: NodeId, start: NodeStart);
-    /// What this node's own disk lacks of what a peer has seen on it, in words; nothing where it lacks nothing.
+    /// Describes the state that a peer has observed but this node's disk lacks. Returns `None` if nothing is
+    /// missing.
     fn missing_state(&self, observed: &ObservedDisk) -> Option<String>;
 }
 
-/// Whose disk is older than what was seen of it.
+/// Identifies the node whose disk is older than previously observed.
 pub(crate) enum StaleDisk {
-    /// This node's.
+    /// This node's disk is stale.
     Local(String),
-    /// The peer's.
+    /// The peer's disk is stale.
     Peer(String),
 }
 
-/// How every refusal of such a node begins.
+/// Returns the prefix of every stale-disk rejection message.
 fn stale_disk_prefix(node: NodeId) -> String {
     format!("{node} runs on an older copy of its disk")
 }
@@ -87,23 +90,23 @@ fn rejection_message(node: NodeId, cause: &str) -> String {
     )
 }
 
-/// This node's disk, as its hellos tell of it.
+/// The state of this node's disk, as advertised in its hellos.
 #[derive(Clone, Debug)]
 pub(crate) struct LocalDisk {
     history: Option<Arc<dyn DiskHistory>>,
-    /// Why it is known to be an older copy, once it is.
+    /// The reason why the disk is stale, once that is known.
     stale: Arc<watch::Sender<Option<String>>>,
-    /// Whether this start may have voted, or taken entries.
+    /// Whether the node may have voted or accepted entries since this start.
     is_participating: Arc<AtomicBool>,
     peers: Arc<Mutex<BTreeMap<NodeId, PeerStarts>>>,
 }
 
-/// What it takes to forget a peer's latest start.
+/// The state needed to discard a peer's latest start.
 #[derive(Clone, Copy, Default, Debug)]
 struct PeerStarts {
-    /// The one that was seen before it.
+    /// The previously observed start.
     previous: Option<NodeStart>,
-    /// One that has taken part in nothing.
+    /// A start that never participated.
     voided: NodeStart,
 }
 
@@ -123,7 +126,7 @@ impl LocalDisk {
         self.stale.subscribe()
     }
 
-    /// From now on this start takes part, unless it is known to be of an older copy: then why.
+    /// Marks this start as participating, or returns the reason if its disk is known to be stale.
     pub(crate) fn start_participating(&self) -> Result<(), String> {
         let stale = self.stale.borrow();
         if stale.is_none() {
@@ -145,7 +148,7 @@ impl LocalDisk {
         StaleDisk::Local(reason)
     }
 
-    /// What a hello to this peer says behind [`Who`].
+    /// Encodes the data that follows [`Incarnation`] in a hello to this peer.
     pub(crate) fn hello_trailer(&self, to: NodeId) -> Vec<u8> {
         let Some(history) = &self.history else { return Vec::new() };
         let is_stale = self.stale.borrow().is_some();
@@ -153,7 +156,8 @@ impl LocalDisk {
         DiskTrailer { number: history.start_number(), is_stale, is_void, observed: history.observed(to) }.encode()
     }
 
-    /// Holds what a peer has said against what is known here. What it says of this node it has seen itself.
+    /// Checks a peer's hello against the local record. The peer's claims about this node are its own
+    /// observations.
     pub(crate) fn check_peer(
         &self,
         local: NodeId,
@@ -190,14 +194,16 @@ impl LocalDisk {
         Ok(start)
     }
 
-    /// Whether a peer knows this node on another folder: then the peer refuses it, also where this one does not ask.
+    /// Returns a reason if the peer knows this node by a different data directory. The peer then rejects this
+    /// node, even if this node sends it no requests.
     pub(crate) fn data_dir_mismatch(&self, (local, identity): (NodeId, Incarnation), trailer: &[u8]) -> Option<String> {
         let observed = DiskTrailer::decode(trailer).observed.start.data_dir_id;
         let is_other = self.history.is_some() && observed != 0 && observed != identity.data_dir_id;
         is_other.then(|| data_dir_mismatch_message(local))
     }
 
-    /// A peer has answered a hello that told it what was seen of it: so it knows of every start before this one.
+    /// Records a peer's start after it has responded to a hello containing this node's observations, which
+    /// proves that it is aware of all its earlier starts.
     pub(crate) fn record_start(&self, peer: NodeId, start: NodeStart) {
         let Some(history) = self.history.as_ref().filter(|_| start.number != 0) else { return };
         let mut peers = self.peers();
@@ -208,7 +214,7 @@ impl LocalDisk {
         }
     }
 
-    /// Whose disk a peer's refusal is about, if it is about one.
+    /// Determines whether a peer's rejection concerns a stale disk, and if so, which node's.
     pub(crate) fn parse_rejection(&self, (local, peer): (NodeId, NodeId), reason: &str) -> Option<StaleDisk> {
         if reason.starts_with(&stale_disk_prefix(local)) {
             return Some(self.mark_stale(reason.to_owned()));
@@ -217,12 +223,12 @@ impl LocalDisk {
     }
 }
 
-/// What follows [`Who`] in a hello; a later release may say more behind it.
+/// The data that follows [`Incarnation`] in a hello. Later releases may append more.
 #[derive(Default, PartialEq, Eq, Debug)]
 struct DiskTrailer {
     number: u64,
     is_stale: bool,
-    /// It is stale, and has known that before it took part in anything.
+    /// Whether the node is stale and detected this before it participated.
     is_void: bool,
     observed: ObservedDisk,
 }
@@ -238,7 +244,7 @@ impl DiskTrailer {
         words.chain(logs).flat_map(u64::to_le_bytes).collect()
     }
 
-    /// An earlier release says nothing; of what is cut short nothing counts.
+    /// Decodes the trailer. Returns the default if it is absent (an earlier release) or truncated.
     fn decode(bytes: &[u8]) -> Self {
         let mut words =
             bytes.chunks_exact(8).filter_map(|word| word.first_chunk().copied().map(u64::from_le_bytes));
@@ -267,7 +273,7 @@ impl DiskTrailer {
 mod tests {
     use super::*;
 
-    /// Its own latest start, and what was seen of everybody else.
+    /// Test record of a node's own latest start and the start observed for all peers.
     #[derive(Debug)]
     struct TestHistory(NodeStart, Mutex<NodeStart>);
 
@@ -292,7 +298,7 @@ mod tests {
         NodeStart { data_dir_id: DATA_DIR_ID, number, nonce: start }
     }
 
-    /// A node that runs as `own` and has seen `seen` of its peer.
+    /// Creates a node that runs as `local` and has observed `observed` of its peer.
     fn disk(local: NodeStart, observed: NodeStart) -> LocalDisk {
         LocalDisk::new(Arc::new(TestHistory(local, Mutex::new(observed))))
     }
@@ -348,7 +354,7 @@ mod tests {
                 copy.mark_stale("another peer knows better".to_owned());
                 assert!(copy.start_participating().is_err());
                 assert!(check_peer(&local_disk, &copy, 99).is_err());
-                // Its answer to another hello may come late.
+                // Its response to another hello may arrive late.
                 local_disk.record_start(NodeId(1), presented);
             }
             let newest = disk(start(5, 50), NodeStart::default());

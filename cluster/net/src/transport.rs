@@ -1,7 +1,8 @@
-//! What carries bytes between nodes: TCP, or what a simulation puts in its place.
+//! The byte transport between nodes: TCP, or a simulated replacement.
 //!
-//! A wire makes connections and takes them in; each is a stream of bytes in order, that may break at any moment.
-//! Everything above is the same on every wire: TLS, the greeting, frames and their checksums, lanes, back-off.
+//! A transport opens and accepts connections. Each is an ordered byte stream that may break at any time. The
+//! layers above are the same for every transport: TLS, the hello exchange, frames and their checksums,
+//! streams, back-off.
 
 use std::future::Future;
 use std::io;
@@ -11,39 +12,39 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
-/// What a wire will have done.
+/// The future returned by a transport operation.
 pub type TransportFuture<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
-/// Bytes both ways.
+/// A bidirectional byte stream.
 pub trait Stream: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<T: AsyncRead + AsyncWrite + Send + Unpin> Stream for T {}
 
-/// One connection's stream.
+/// The byte stream of one connection.
 pub type BoxedStream = Box<dyn Stream>;
 
-/// See the module.
+/// A transport between nodes. See the module documentation.
 pub trait Transport: Send + Sync + 'static {
-    /// Takes connections in at an address.
+    /// Listens for connections on an address.
     fn listen(&self, bind_address: SocketAddr) -> TransportFuture<'_, Box<dyn Acceptor>>;
     /// Connects to a host and port.
     fn dial<'a>(&'a self, to: &'a str) -> TransportFuture<'a, BoxedStream>;
 }
 
-/// Where connections come in; dropped, it is closed.
+/// A source of incoming connections. Closed when dropped.
 pub trait Acceptor: Send {
-    /// The address listened on, its port drawn where none was named.
+    /// Returns the bound address, including the assigned port if none was specified.
     fn address(&self) -> SocketAddr;
-    /// The next connection, and where it comes from.
+    /// Accepts the next connection and returns it with its remote address.
     fn accept(&mut self) -> TransportFuture<'_, (BoxedStream, SocketAddr)>;
 }
 
-/// Listens on an address; a fault names it.
+/// Binds a TCP listener. Errors include the address.
 pub async fn listen_on(address: SocketAddr) -> io::Result<TcpListener> {
     let with_address = |error: io::Error| io::Error::new(error.kind(), format!("{address}: {error}"));
     TcpListener::bind(address).await.map_err(with_address)
 }
 
-/// The network of the machine.
+/// The operating system's TCP transport.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Tcp;
 
@@ -70,13 +71,13 @@ impl Transport for Tcp {
     }
 }
 
-/// How long an address has to answer. Where a node has moved its old one may answer nothing at all, and its name is looked up again only
-/// after that.
+/// Connect timeout per address. The old address of a node that has moved may not respond at all, and its name
+/// is resolved again only after this timeout.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Connects without taking the port of a listener at the address where this connection begins: the system may draw
-/// the very port of a node that is down, and without the mark such a connection, or what is left of it for a minute
-/// after its end, would keep that node from starting.
+/// Connects with `SO_REUSEADDR` so that the local port stays available to listeners. The OS may pick the port
+/// of a node that is down as the ephemeral port. Without the option, the connection, or its `TIME_WAIT` state
+/// for a minute afterwards, would prevent that node from starting.
 async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     socket.set_reuseaddr(true)?;
@@ -87,7 +88,8 @@ async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// Where nobody listens the system may draw that very port for our own end, and connect us to ourselves.
+/// Rejects a TCP self-connection, which occurs if nothing listens on the target port and the OS picks it as
+/// the local port.
 fn reject_self_connection(stream: &TcpStream) -> io::Result<()> {
     if stream.local_addr()? == stream.peer_addr()? {
         stream.set_zero_linger()?;
@@ -119,7 +121,8 @@ impl Acceptor for TcpAcceptor {
 mod tests {
     use super::*;
 
-    /// The port that our end of a connection was given can be listened on while the connection stands, and after.
+    /// The local port of an outgoing connection can be bound both while the connection is open and after it
+    /// closes.
     #[tokio::test]
     async fn outgoing_connection_does_not_block_its_local_port() {
         let mut acceptor = Tcp.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
@@ -127,7 +130,7 @@ mod tests {
         let (stream, (accepted_stream, _peer)) = (stream.unwrap(), accepted.unwrap());
         let local_address = stream.local_addr().unwrap();
         drop(Tcp.listen(local_address).await.unwrap());
-        // Ended from our side first, it lingers in the system for a minute.
+        // Closing our side first leaves the socket in `TIME_WAIT` for a minute.
         drop(stream);
         drop(accepted_stream);
         Tcp.listen(local_address).await.unwrap();
@@ -138,7 +141,7 @@ mod tests {
         let socket = TcpSocket::new_v4().unwrap();
         socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let local_address = socket.local_addr().unwrap();
-        // What the system may draw by itself, made sure of: both ends are one.
+        // Force the self-connection that the OS can otherwise produce by chance.
         let stream = socket.connect(local_address).await.unwrap();
         assert_eq!(stream.local_addr().unwrap(), stream.peer_addr().unwrap());
         assert!(reject_self_connection(&stream).is_err());

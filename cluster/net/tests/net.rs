@@ -1,4 +1,4 @@
-//! Two ends over loopback: exchange, order, limits, garbled frames and strangers.
+//! Client and server over loopback: frame exchange, ordering, limits, malformed frames and unknown peers.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -17,7 +17,7 @@ const CLUSTER: ClusterId = ClusterId(7);
 const REQUEST: Kind = Kind(Kind::FIRST_FREE);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Sends every body back, reversed.
+/// Echoes every body in reverse.
 struct Mirror;
 
 struct MirrorSession(Outbox);
@@ -119,7 +119,7 @@ async fn malformed_input_closes_only_its_connection() {
         stream.write_all(garbage).await.unwrap();
         stream.shutdown().await.unwrap();
         let mut rest = Vec::new();
-        // Either an orderly refusal or a reset; in both cases the connection ends.
+        // Either a clean rejection or a reset. Both close the connection.
         let _result = stream.read_to_end(&mut rest).await;
     }
     let link = Links::new(CLUSTER, NodeId(2), Security::Plain).link(

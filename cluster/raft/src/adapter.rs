@@ -1,4 +1,4 @@
-//! The machine as the replication library wants it: applies in order, gives out snapshots, takes them in.
+//! Adapts the state machine to the Raft library: applies entries in order, and builds and installs snapshots.
 
 use crate::codec::{BytesReader, BytesWriter};
 use crate::executor::Executor;
@@ -17,10 +17,11 @@ use tokio::sync::oneshot;
 pub(crate) type Snapshot = openraft::type_config::alias::SnapshotOf<Types, Arc<dyn StateSnapshotContent>>;
 pub(crate) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<Types>;
 
-/// An entry takes as long to apply again as so many bytes of large ones: some 27 us, whatever is in it.
+/// The fixed replay cost of an entry (about 27 us, whatever its content), expressed as the equivalent number
+/// of payload bytes in large entries.
 const ENTRY_OVERHEAD_BYTES: u64 = 4 << 10;
 
-/// See the module.
+/// The state machine adapter. See the module documentation.
 pub(crate) struct Adapter {
     worker: MachineHandle,
     last: Option<LogId>,
@@ -29,7 +30,7 @@ pub(crate) struct Adapter {
 }
 
 impl Adapter {
-    /// Starts the machine's worker.
+    /// Starts the state machine worker.
     pub(crate) fn start(
         executor: &Executor,
         name: &str,
@@ -68,7 +69,8 @@ pub(crate) fn mark_of(meta: &SnapshotMeta) -> SnapshotMark {
 }
 
 impl SnapshotMark {
-    /// Where the log of a group begins that has these voters and goes on from a snapshot, which members that lack it get.
+    /// Returns the initial log position of a group that has these voters and starts from a snapshot. Replicas
+    /// that lack the snapshot receive it.
     pub fn initial(voters: &Members) -> Self {
         let position = LogPosition { term: 0, index: 1 };
         let nodes: BTreeMap<u64, Peer> = voters.iter().map(|(node, peer)| (node.0, peer.clone())).collect();
@@ -117,7 +119,7 @@ impl RaftStateMachine<Types> for Adapter {
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
-        // Queued here, so that it stands before every entry that is applied later.
+        // Queue the job here so that it precedes every entry applied later.
         let (sender, state_snapshot) = oneshot::channel();
         let queued = self.worker.send(Job::Checkpoint(self.mark(), sender)).await;
         self.replay.reset();
@@ -138,7 +140,7 @@ impl RaftStateMachine<Types> for Adapter {
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, io::Error> {
-        // What lies before every log is no snapshot of this one.
+        // State that predates any log is not a snapshot of this log.
         let state_snapshot = self
             .worker
             .call(Job::StateSnapshot)
@@ -148,7 +150,7 @@ impl RaftStateMachine<Types> for Adapter {
     }
 }
 
-/// Waits for the snapshot that was asked for.
+/// Waits for the requested snapshot.
 pub(crate) struct Builder {
     state_snapshot: Option<io::Result<oneshot::Receiver<io::Result<StateSnapshot>>>>,
 }

@@ -1,11 +1,11 @@
-//! What was found by work that somebody else did, of whichever type: only who asked for it knows. So the way there and back is compiled
-//! once, and not for each question and in each crate that asks.
+//! Type-erased results of work done by another task. Only the caller knows the concrete type, so the round
+//! trip is compiled once rather than for every query in every calling crate.
 
 use std::any::Any;
 
 pub(crate) type AnyResult = Box<dyn Any + Send>;
 
-/// For who asked.
+/// Awaits a type-erased result and downcasts it for the caller.
 pub(crate) async fn downcast_result<T: 'static, E>(
     pending: impl Future<Output = Result<AnyResult, E>>,
 ) -> Result<T, E> {

@@ -1,12 +1,14 @@
-//! A member's clock: heartbeats where it leads, the library's ticks while it hears no leader, and otherwise nothing.
+//! A replica's timer: sends heartbeats while it is leader, enables the Raft library's ticks while it has no
+//! contact with a leader, and otherwise sleeps.
 //!
-//! The library looks at the time every few milliseconds on every member of every group. That is for heartbeats and for elections
-//! alone: who leads needs only the first, and no election is due while a leader is heard. So a node whose groups have nothing to do
-//! hardly takes up a processor. All groups of a node send their heartbeats at the same moments, and those without traffic leave them to
-//! the node ([`IdleGroups`]).
+//! By default the library ticks every few milliseconds on every replica of every group. Ticks serve only
+//! heartbeats and elections: a leader needs only heartbeats, and no election is due while a leader is in
+//! contact. A node with idle groups therefore uses almost no CPU. All groups on a node send their heartbeats
+//! at the same instants, and groups without traffic delegate them to the node ([`IdleGroups`]).
 //!
-//! **Invariants.** Ticks run again before the earliest moment at which the library would stand for election, so no election is later
-//! than with ticks alone. The library decides about it, by its own measure. A leader that no majority answers is quiet by turns.
+//! **Invariants.** Ticks resume before the earliest time at which the library would start an election, so no
+//! election is later than with continuous ticks. The library makes that decision using its own timers. A
+//! leader that gets no response from a quorum periodically suspends its heartbeats.
 
 use crate::adapter::Adapter;
 use crate::idle::{self, Activity, Follower, IdleGroups, HeartbeatSchedule};
@@ -21,13 +23,14 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// Where nothing was written for so long, a group is idle. Where it cannot be, heartbeats come half as often, if two of them still fit
-/// into the leader's lease.
+/// A group is idle after this long without writes. If it cannot enter idle mode, its heartbeat rate is
+/// halved, provided that two heartbeats still fit into the leader's lease.
 const IDLE_AFTER: Duration = Duration::from_secs(1);
-/// So often the library of an idle group sends a heartbeat all the same, so that one that stands still is noticed.
+/// Interval at which an idle group still sends a heartbeat through the library, so that a stalled Raft
+/// instance is detected.
 const LIBRARY_HEARTBEAT: Duration = Duration::from_secs(1);
 
-/// A member's clock, and what it needs.
+/// A replica's timer and its dependencies.
 pub(crate) struct HeartbeatClock {
     pub(crate) group: GroupId,
     pub(crate) raft: Raft<Types, Adapter>,
@@ -40,7 +43,7 @@ pub(crate) struct HeartbeatClock {
 }
 
 impl HeartbeatClock {
-    /// Keeps a group's time on this node until the group stops.
+    /// Runs the group's timer on this node until the group stops.
     pub(crate) async fn run_until_stopped(mut self) {
         self.run().await;
         self.activity.wake();
@@ -49,13 +52,14 @@ impl HeartbeatClock {
 
     async fn run(&mut self) {
         let active_interval = Duration::from_millis(self.timing.heartbeat_ms);
-        // The library counts the shortest wait from the end of the leader's lease, which lasts as long as the longest one.
+        // The library measures the minimum election timeout from the end of the leader's lease, which equals
+        // the maximum election timeout.
         let lease = self.leader_contact.lease;
         let election_timeouts = [self.timing.election_ms_min, self.timing.election_ms_max].map(Duration::from_millis);
         let idle_interval = (active_interval * 2).min(lease / 2).max(active_interval);
         let (mut server, metrics) = (self.raft.server_metrics(), self.raft.metrics());
         let (mut last_seen_index, mut written_at) = (None, Instant::now());
-        // Since when the library of this leader sends heartbeats.
+        // The time since which this leader has been sending heartbeats through the library.
         let mut awake_since = None;
         let mut election_timeout = lease;
         loop {
@@ -72,8 +76,8 @@ impl HeartbeatClock {
                 election_timeout = self.leader_contact.tick_delay(election_timeouts[0], election_timeouts[1]);
             }
             let since_contact = since_contact.filter(|since_contact| *since_contact < election_timeout);
-            // While the disk keeps a group waiting, its clock rests. Ticks would pile up until there is no room for the one that the
-            // library sends to itself: then it would stand still for ever.
+            // Pause ticks while the group is blocked on the disk. Otherwise they would fill the queue until
+            // the library cannot send a message to itself, which would deadlock it.
             self.raft.runtime_config().tick(!is_disk_stalled && !is_leader && since_contact.is_none());
             if is_leader && !is_disk_stalled {
                 if is_idle && let Some((idle, followers)) = self.idle_group() {
@@ -107,7 +111,8 @@ impl HeartbeatClock {
         }
     }
 
-    /// Sends a heartbeat, unless it is this leader's turn to be quiet. Says whether the library still runs.
+    /// Sends a heartbeat unless this leader is in a quiet period. Returns whether the Raft instance is still
+    /// running.
     async fn send_heartbeat(&self, awake_since: Instant) -> bool {
         let (lease, active_interval) = (self.leader_contact.lease, Duration::from_millis(self.timing.heartbeat_ms));
         let metrics = self.raft.metrics();
@@ -124,7 +129,8 @@ impl HeartbeatClock {
         is_quiet || self.raft.trigger().heartbeat().await.is_ok()
     }
 
-    /// What followers can agree with, and their nodes, where all of them have the whole log and know how to.
+    /// Returns the idle state for followers to confirm, and their links, if all followers have the complete
+    /// log and support idle mode.
     fn idle_group(&self) -> Option<(IdleGroup, Vec<(Follower, Link)>)> {
         let metrics = self.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -148,7 +154,8 @@ impl HeartbeatClock {
         followers.iter().all(|(_, link)| link.protocol() >= idle::MIN_PROTOCOL_VERSION).then_some((idle, followers))
     }
 
-    /// Leaves the heartbeats to the node until something happens to the group. Says whether the library still runs.
+    /// Delegates heartbeats to the node until the group becomes active. Returns whether the Raft instance is
+    /// still running.
     async fn stay_idle(&mut self, idle: IdleGroup, followers: Vec<(Follower, Link)>, schedule: HeartbeatSchedule) -> bool {
         let (mut server, metrics) = (self.raft.server_metrics(), self.raft.metrics());
         if server.borrow_and_update().state != ServerState::Leader {
@@ -179,7 +186,8 @@ impl HeartbeatClock {
     }
 }
 
-/// How long ago the library sent what a majority has answered last; none has yet is `None`.
+/// Returns the time since the library sent the last message that a quorum acknowledged, or `None` if there is
+/// none yet.
 fn time_since_quorum_ack(metrics: &RaftMetrics<Types>) -> Option<Duration> {
     if metrics.membership_config.voter_ids().eq([metrics.id]) {
         return Some(Duration::ZERO);
@@ -187,7 +195,8 @@ fn time_since_quorum_ack(metrics: &RaftMetrics<Types>) -> Option<Duration> {
     metrics.last_quorum_acked.as_ref().map(|at| at.elapsed())
 }
 
-/// Whether the library takes something in at once, or says at once why not: a leader waits for a majority's answer first.
+/// Returns whether the library would accept or reject a request immediately. A leader first waits for an
+/// acknowledgement from a quorum.
 pub(crate) fn is_ready(metrics: &RaftMetrics<Types>, lease: Duration) -> bool {
     let is_acked = time_since_quorum_ack(metrics).is_some_and(|elapsed| elapsed < lease / 2);
     is_acked || metrics.state != ServerState::Leader || metrics.running_state.is_err()

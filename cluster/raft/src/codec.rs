@@ -1,6 +1,6 @@
-//! What nodes say to each other about a group, in bytes: little-endian, no padding, every length checked.
+//! Wire encoding of Raft messages between nodes: little-endian, no padding, every length checked.
 //!
-//! Entries are sent from where they lie: their headers first, in one part, then their bodies, one part each.
+//! Entries are sent without copying: all headers first, in one part, then each body in its own part.
 
 use crate::types::{
     CommittedEntry, CommittedLeader, EntryBatch, GroupId, IdleGroup, LeaderId, LogId, LogPosition, Membership, Peer,
@@ -16,29 +16,29 @@ use openraft::raft::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-/// Kinds of entries, in the log and on the wire.
+/// Entry kinds, used both in the log and on the wire.
 pub(crate) mod kind {
-    /// A new leader's first word.
+    /// The no-op entry that a new leader appends first.
     pub(crate) const BLANK: u16 = 1;
-    /// An entry batch for the machine.
+    /// An entry batch for the state machine.
     pub(crate) const ENTRY_BATCH: u16 = 2;
-    /// Who belongs to the group.
+    /// The group's membership configuration.
     pub(crate) const MEMBERSHIP: u16 = 3;
 }
 
-/// Voters and learners of one group, at most.
+/// Maximum number of voters and learners in one group.
 const MEMBERS_MAX: u32 = 64;
 const ADDRESS_BYTES_MAX: u32 = 256;
-/// Entries in one request, at most.
+/// Maximum number of entries in one request.
 const ENTRIES_MAX: u32 = 4_096;
-/// Groups in one heartbeat, at most; a cluster has fewer.
+/// Maximum number of groups in one heartbeat. A cluster has fewer.
 const IDLE_GROUPS_MAX: u32 = 1 << 14;
 
 pub(crate) fn malformed(detail: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("garbled message: {detail}"))
 }
 
-/// Bytes being written.
+/// A message encoder.
 #[derive(Default)]
 pub(crate) struct BytesWriter(pub(crate) Vec<u8>);
 
@@ -102,7 +102,7 @@ impl BytesWriter {
     }
 }
 
-/// Bytes being read.
+/// A message decoder.
 pub(crate) struct BytesReader(pub(crate) Bytes);
 
 impl BytesReader {
@@ -179,7 +179,7 @@ impl BytesReader {
     }
 }
 
-/// What a snapshot consists of, or a stretch of that.
+/// Encodes the list of a snapshot's parts, or a range of that list.
 pub(crate) fn parts(parts: &[SnapshotPart]) -> FrameBody {
     let mut writer = BytesWriter::default();
     writer.count(parts.len());
@@ -203,7 +203,7 @@ pub(crate) fn read_parts(message: Bytes) -> io::Result<Vec<SnapshotPart>> {
     Ok(parts)
 }
 
-/// A bit for each.
+/// Encodes the flags as a bitmap.
 pub(crate) fn bits(flags: &[bool]) -> FrameBody {
     let byte = |flags: &[bool]| (0..).zip(flags).fold(0, |byte, (bit, flag)| byte | u8::from(*flag) << bit);
     FrameBody::from(flags.chunks(8).map(byte).collect::<Vec<u8>>())
@@ -216,7 +216,7 @@ pub(crate) fn read_bits(message: &[u8], count: usize) -> io::Result<Vec<bool>> {
     Ok((0..count).map(|index| message[index / 8] >> (index % 8) & 1 == 1).collect())
 }
 
-/// An entry's kind, stamp and body, as the log keeps them.
+/// Returns an entry's kind, timestamp and body as stored in the log.
 pub(crate) fn entry_body(entry: &RaftEntry) -> (u16, u64, Bytes) {
     match &entry.payload {
         EntryPayload::Blank => (kind::BLANK, 0, Bytes::new()),
@@ -227,7 +227,7 @@ pub(crate) fn entry_body(entry: &RaftEntry) -> (u16, u64, Bytes) {
     }
 }
 
-/// The reverse of [`entry_body`].
+/// The inverse of [`entry_body`].
 pub(crate) fn entry_from(log_id: LogId, kind_number: u16, timestamp: u64, body: Bytes) -> io::Result<RaftEntry> {
     let payload = match kind_number {
         kind::BLANK => EntryPayload::Blank,
@@ -376,7 +376,8 @@ pub(crate) fn read_transfer_request(message: Bytes) -> io::Result<TransferLeader
     Ok(request)
 }
 
-/// Every reader of messages, on the same bytes: it answers or refuses, and takes no more memory than it was sent.
+/// Runs every message decoder on the same bytes. Each must succeed or return an error, and allocate no more
+/// memory than the input size.
 #[cfg(any(test, feature = "fuzz"))]
 pub fn decode_as_every_message(bytes: &[u8]) {
     let bytes = Bytes::copy_from_slice(bytes);
@@ -401,7 +402,7 @@ impl CommittedEntry {
         Self { position: LogPosition::of(entry.log_id), kind, timestamp, body }
     }
 
-    /// What it carries to the machine, if it does.
+    /// Returns the entry's batch for the state machine, if it has one.
     pub fn entry_batch(&self) -> Option<EntryBatch> {
         (self.kind == kind::ENTRY_BATCH).then(|| EntryBatch { timestamp: self.timestamp, body: self.body.clone() })
     }

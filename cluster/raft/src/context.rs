@@ -1,18 +1,19 @@
-//! Where a group lives on this node, and how fast it reacts.
+//! The node resources and timing configuration that a group runs with.
 
 use crate::inbox::Inbox;
 use crate::log_writer::LogWriter;
 use fen_net::{Links, NodeId};
 
-/// How fast a group notices that its leader is gone.
+/// Heartbeat and election timing, which determines how quickly a group detects a failed leader.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RaftTiming {
-    /// Between two heartbeats.
+    /// Heartbeat interval.
     pub heartbeat_ms: u64,
-    /// After the lease of the lost leader, which lasts as long as the longest wait, a follower waits at least so long
-    /// before it stands for election.
+    /// Minimum time that a follower waits before starting an election, after the failed leader's lease has
+    /// expired. The lease equals the maximum election timeout.
     pub election_ms_min: u64,
-    /// And at most so long. A new leader is there between their sum and twice this after the last sign of the old one.
+    /// Maximum election timeout. A new leader is elected between the sum of both timeouts and twice this
+    /// value after the last contact with the old one.
     pub election_ms_max: u64,
 }
 
@@ -22,20 +23,20 @@ impl Default for RaftTiming {
     }
 }
 
-/// Where a group lives.
+/// The node resources and settings that a group runs with.
 pub struct GroupContext<'a> {
-    /// This node.
+    /// This node's id.
     pub node: NodeId,
-    /// The node's log.
+    /// The node's log writer.
     pub log_writer: &'a LogWriter,
-    /// The ways to its peers.
+    /// Connections to peers.
     pub links: Links,
-    /// Where snapshots that peers send come in.
+    /// Receives snapshots from peers.
     pub inbox: Inbox,
-    /// How fast it reacts.
+    /// Heartbeat and election timing.
     pub timing: RaftTiming,
-    /// After so many bytes of entries a new snapshot is made, so that a restart replays about so much at most.
+    /// A new snapshot is taken after this many bytes of entries, which roughly bounds what a restart replays.
     pub replay_bytes_max: u64,
-    /// So many entries are kept behind a snapshot, for members that are a little late.
+    /// Number of entries retained before a snapshot, for replicas that lag slightly.
     pub retained_entries: u64,
 }

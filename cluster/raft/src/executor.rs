@@ -1,12 +1,12 @@
-//! Who does a node's waiting work: threads of their own, or tasks that share the one thread of a simulation.
+//! Runs a node's blocking work, either on dedicated threads or as tasks on a simulation's single thread.
 //!
-//! A worker is written once, as a future that takes jobs from a queue. In a node that serves clients it has a thread
-//! to itself and blocks in it, for the disk and for its next job. In a simulation it is one task among all the
-//! others, so that the order of everything follows from one seed; there each job first waits as long as the
-//! simulation says, which is how a slow disk or a slow processor looks.
+//! A worker is written once, as a future that takes jobs from a queue. In a production node it has its own
+//! thread, and blocks on disk I/O and while waiting for the next job. In a simulation it is an ordinary task,
+//! so that the whole schedule is determined by one seed. There each job is first delayed by a simulated
+//! latency, which models a slow disk or CPU.
 //!
-//! **Invariants.** Jobs of one queue are done in the order in which they were sent. A worker ends when nobody can
-//! send to it any more, after everything that was sent.
+//! **Invariants.** Jobs in one queue run in the order in which they were sent. A worker exits once all its
+//! senders are dropped and it has processed every job sent.
 
 use crate::any_result::{AnyResult, downcast_result};
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, TryRecvError};
@@ -20,35 +20,35 @@ use std::thread::{Thread, current, park};
 use std::time::Duration;
 use tokio::sync::Notify;
 
-/// How fast a simulated node works.
+/// The latency model of a simulated node.
 pub trait LatencyModel: Send + Sync + 'static {
-    /// How long this worker's next job waits before it is done.
+    /// Returns the delay before this worker's next job runs.
     fn job_delay(&self, worker: &str) -> Duration;
 }
 
-/// See the module.
+/// The execution strategy for workers. See the module documentation.
 #[derive(Clone, Default)]
 pub enum Executor {
-    /// Each worker has a thread.
+    /// Each worker has its own thread.
     #[default]
     Threads,
-    /// Workers are tasks of the runtime that hires them.
+    /// Workers are tasks on the runtime that spawns them.
     Tasks(Arc<dyn LatencyModel>),
 }
 
-/// A helper's work.
+/// The job handler of a background worker.
 type JobHandler<T> = Box<dyn FnMut(T) + Send>;
 
-/// Does jobs of one kind on a thread beside their sender.
+/// Runs jobs of one kind on a background thread, concurrently with their sender.
 pub enum BackgroundWorker<T> {
-    /// On a thread of its own.
+    /// Runs jobs on a dedicated thread.
     Thread(Sender<T>),
-    /// Where it is asked: on the one thread there is no beside.
+    /// Runs jobs inline in the caller, because a simulation has only one thread.
     Inline(JobHandler<T>),
 }
 
 impl<T> BackgroundWorker<T> {
-    /// Hands a job over, unless as many as agreed wait already, or the helper has stopped.
+    /// Submits a job, or drops it if the queue is full or the background worker has stopped.
     pub fn offer(&mut self, job: T) {
         match self {
             Self::Thread(jobs) => drop(jobs.try_send(job)),
@@ -56,7 +56,7 @@ impl<T> BackgroundWorker<T> {
         }
     }
 
-    /// Hands a job over; waits while as many as agreed wait already.
+    /// Submits a job, blocking while the queue is full.
     pub fn send(&mut self, job: T) -> io::Result<()> {
         match self {
             Self::Thread(jobs) => {
@@ -71,7 +71,7 @@ impl<T> BackgroundWorker<T> {
 }
 
 impl Executor {
-    /// Starts a worker.
+    /// Spawns a worker.
     pub fn spawn_worker(&self, name: &str, work: impl Future<Output = ()> + Send + 'static) -> io::Result<()> {
         match self {
             Self::Threads => {
@@ -82,7 +82,7 @@ impl Executor {
         Ok(())
     }
 
-    /// Starts a helper, for whom at most `waiting_max` jobs wait.
+    /// Spawns a background worker with a queue of at most `capacity` jobs.
     pub fn spawn_background<T: Send + 'static>(
         &self,
         name: &str,
@@ -103,7 +103,7 @@ impl Executor {
         }
     }
 
-    /// A piece of work that waits for the disk, beside the tasks.
+    /// Runs blocking disk work without blocking async tasks.
     pub fn run_blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
@@ -121,12 +121,13 @@ impl Executor {
         }
     }
 
-    /// Whether work that is done [aside](Self::aside) may wait for the workers; in a simulation nobody may block.
+    /// Returns whether [blocking work](Self::run_blocking) may wait for the workers. Nothing may block in a
+    /// simulation.
     pub fn may_block_on_workers(&self) -> bool {
         matches!(self, Self::Threads)
     }
 
-    /// A worker's next job has come: in a simulation it takes its time.
+    /// Applies the simulated delay before a worker's next job. Does nothing outside a simulation.
     pub async fn simulate_delay(&self, worker: &str) {
         match self {
             Self::Threads => {}
@@ -139,7 +140,7 @@ impl Executor {
         }
     }
 
-    /// A worker waits: for the disk to have room, or for another worker.
+    /// Puts a worker to sleep while it waits for disk space or for another worker.
     pub(crate) async fn sleep(&self, duration: Duration) {
         match self {
             Self::Threads => std::thread::sleep(duration),
@@ -147,8 +148,8 @@ impl Executor {
         }
     }
 
-    /// A queue of jobs for one worker. A sender blocks while `waiting_max` wait; in a simulation nobody may
-    /// block, and nobody does.
+    /// Creates a job queue for one worker. Senders block while `capacity` jobs are queued. In a simulation
+    /// nothing may block, so the queue is unbounded.
     pub(crate) fn queue<T>(&self, capacity: usize) -> (JobSender<T>, Queue<T>) {
         let ((sender, jobs), notify) = match self {
             Self::Threads => (crossbeam_channel::bounded(capacity), None),
@@ -158,7 +159,7 @@ impl Executor {
     }
 }
 
-/// The end of a queue where jobs go in.
+/// The sending end of a job queue.
 pub(crate) struct JobSender<T> {
     jobs: Option<Sender<T>>,
     notify: Option<Arc<Notify>>,
@@ -183,7 +184,7 @@ impl<T> JobSender<T> {
 
 impl<T> Drop for JobSender<T> {
     fn drop(&mut self) {
-        // The worker sees that nobody sends any more, so the channel goes before the bell rings.
+        // Drop the sender before notifying, so that the worker observes the disconnect.
         drop(self.jobs.take());
         if let Some(notify) = &self.notify {
             notify.notify_one();
@@ -191,18 +192,18 @@ impl<T> Drop for JobSender<T> {
     }
 }
 
-/// Nobody is at the other end any more.
+/// The other end of the queue has been dropped.
 #[derive(Debug)]
 pub(crate) struct Closed;
 
-/// The end of a queue where a worker takes jobs out. Without a bell it blocks the thread that it is awaited on.
+/// The receiving end of a job queue. Without a notifier, it blocks the thread on which it is awaited.
 pub(crate) struct Queue<T> {
     jobs: Receiver<T>,
     notify: Option<Arc<Notify>>,
 }
 
 impl<T> Queue<T> {
-    /// The next job; none if there is none in time.
+    /// Returns the next job, or `None` on timeout.
     pub(crate) async fn next_within(&self, timeout: Duration) -> Result<Option<T>, Closed> {
         let Some(notify) = &self.notify else {
             return match self.jobs.recv_timeout(timeout) {
@@ -224,7 +225,7 @@ impl<T> Queue<T> {
         }
     }
 
-    /// A job that waits already.
+    /// Returns the next job if one is already queued.
     pub(crate) fn try_next(&self) -> Option<T> {
         self.jobs.try_recv().ok()
     }
@@ -235,7 +236,7 @@ impl<T> Queue<T> {
     }
 }
 
-/// Wakes a thread that waits for its one future.
+/// Waker that unparks a thread blocked on a single future.
 struct Unpark(Thread);
 
 impl Wake for Unpark {
@@ -244,7 +245,7 @@ impl Wake for Unpark {
     }
 }
 
-/// Runs one future on this thread, to its end.
+/// Runs a future to completion on the current thread.
 fn block_on(work: impl Future<Output = ()>) {
     let waker = Waker::from(Arc::new(Unpark(current())));
     let mut context = Context::from_waker(&waker);

@@ -1,4 +1,4 @@
-//! One replication group on this node: proposes, reads, changes members, tells how it stands.
+//! The public handle to one Raft group on this node: proposals, reads, membership changes and status.
 
 use crate::any_result::downcast_result;
 use crate::state_machine::{ReadQuery, StateMachine};
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::marker::PhantomData;
 use std::time::Duration;
 
-/// See the module. Cheap to clone.
+/// A handle to this node's replica of a Raft group. Cheap to clone.
 pub struct ReplicationGroup<M: StateMachine> {
     replica: Replica,
     machine: PhantomData<fn(M)>,
@@ -25,13 +25,13 @@ impl<M: StateMachine> Clone for ReplicationGroup<M> {
 }
 
 impl<M: StateMachine> ReplicationGroup<M> {
-    /// Takes up a group where it was left, or begins it without members.
+    /// Starts the group from its persisted state, or with an empty membership if it is new.
     pub async fn start(site: &GroupContext<'_>, id: GroupId, machine: M) -> Result<Self, GroupError> {
         let replica = Replica::start(site, id, Box::new(machine)).await?;
         Ok(Self { replica, machine: PhantomData })
     }
 
-    /// Which group.
+    /// Returns the group's id.
     pub fn id(&self) -> GroupId {
         self.replica.id
     }
@@ -40,17 +40,18 @@ impl<M: StateMachine> ReplicationGroup<M> {
         self.replica
     }
 
-    /// Founds the group with these voters. Done already is done.
+    /// Bootstraps the group with the given voters. Succeeds without effect if it is already initialised.
     pub fn bootstrap(&self, members: &Members) -> ReplicaFuture<'_, ()> {
         self.replica.bootstrap(members.iter().map(|(node, peer)| (node.0, peer.clone())).collect())
     }
 
-    /// Puts a entry batch into the log; answers when it is durable on a majority and applied here.
+    /// Appends an entry batch to the log. Resolves once it is durable on a quorum and applied on this node.
     pub fn propose(&self, entry_batch: EntryBatch) -> ReplicaFuture<'_, MachineResponse> {
         self.replica.propose(entry_batch)
     }
 
-    /// Looks into the machine when everything acknowledged before this call is applied. Only on the leader.
+    /// Runs a linearizable read on the state machine, after every write acknowledged before this call is
+    /// applied. Leader only.
     pub fn read<T: Send + 'static>(
         &self,
         query: impl FnOnce(&mut M) -> T + Send + 'static,
@@ -58,12 +59,12 @@ impl<M: StateMachine> ReplicationGroup<M> {
         downcast_result(self.replica.read(ReadQuery::new(query)))
     }
 
-    /// Up to which entry a read that begins now has to wait for, confirmed by a majority. Only on the leader.
+    /// Returns the log index that a read starting now must wait for, confirmed by a quorum. Leader only.
     pub fn read_index(&self) -> ReplicaFuture<'_, u64> {
         self.replica.read_index()
     }
 
-    /// Looks into the machine as this node has it, however old.
+    /// Runs a read on this node's state machine, which may be arbitrarily stale.
     pub fn read_local<T: Send + 'static>(
         &self,
         query: impl FnOnce(&mut M) -> T + Send + 'static,
@@ -71,71 +72,74 @@ impl<M: StateMachine> ReplicationGroup<M> {
         downcast_result(self.replica.read_local(ReadQuery::new(query)))
     }
 
-    /// Adds a member that gets the log but has no vote; answers when it has caught up.
+    /// Adds a learner, which receives the log but does not vote. Resolves once it has caught up.
     pub fn add_learner(&self, node: NodeId, peer: Peer) -> ReplicaFuture<'_, ()> {
         self.replica.add_learner(node, peer, true)
     }
 
-    /// Adds a member that gets the log but has no vote; answers at once, it catches up by and by.
+    /// Adds a learner, which receives the log but does not vote. Resolves immediately; the learner catches up
+    /// in the background.
     pub fn add_learner_nowait(&self, node: NodeId, peer: Peer) -> ReplicaFuture<'_, ()> {
         self.replica.add_learner(node, peer, false)
     }
 
-    /// Makes these nodes, members all, the voters; others leave.
+    /// Replaces the set of voters. All given nodes must already be replicas; other voters leave the group.
     pub fn set_voters(&self, voters: BTreeSet<NodeId>) -> ReplicaFuture<'_, ()> {
         let voters = voters.into_iter().map(|node| node.0).collect();
         self.replica.change_membership(ChangeMembers::ReplaceAllVoters(voters), false)
     }
 
-    /// Lets go of members without a vote.
+    /// Removes learners from the group.
     pub fn remove_learners(&self, learners: BTreeSet<NodeId>) -> ReplicaFuture<'_, ()> {
         let learners = learners.into_iter().map(|node| node.0).collect();
         self.replica.change_membership(ChangeMembers::RemoveNodes(learners), true)
     }
 
-    /// Hands leadership over. A node that leads already goes on.
+    /// Transfers leadership to the given node. Does nothing if that node is already the leader.
     pub fn transfer_leadership(&self, to: NodeId) -> ReplicaFuture<'_, ()> {
         self.replica.transfer_leadership(to)
     }
 
-    /// Whether this member may stand for election. Where it may not, it follows and votes as before.
+    /// Sets whether this replica may start elections. It follows and votes regardless.
     pub fn set_election_enabled(&self, enabled: bool) {
         self.replica.set_election_enabled(enabled);
     }
 
-    /// Committed entries from this one on, in order and without a hole: as many as are read at once, none where there is none yet. Where
-    /// this node's log begins later, so do they. An entry batch that was answered here is among them: the group's status tells of it
-    /// only a moment later.
+    /// Returns consecutive committed entries starting at `from`, up to the limit of one read, or none if
+    /// there are none yet. If this node's log starts later, so does the result. Every entry batch
+    /// acknowledged on this node is included, even though the group's status reflects it slightly later.
     pub fn committed(&self, from: u64) -> ReplicaFuture<'_, Vec<CommittedEntry>> {
         self.replica.committed(from)
     }
 
-    /// The first entry that this node's log still has.
+    /// Returns the index of the first entry that this node's log still retains.
     pub fn first_log_index(&self) -> u64 {
         self.replica.log.first_index()
     }
 
-    /// Entries up to this one lie in an archive: the log need not keep them for that any more.
+    /// Records that entries up to `through` are archived, so the log no longer has to retain them for the
+    /// archive.
     pub fn mark_archived(&self, through: u64) {
         self.replica.log.release(through);
     }
 
-    /// Whether this node leads the group, and it has no traffic: so its heartbeats go together with those of others.
+    /// Returns whether this node leads the group and the group has no traffic, so its heartbeats are
+    /// coalesced with those of other groups.
     pub fn is_idle(&self) -> bool {
         self.replica.activity.is_idle()
     }
 
-    /// Makes a snapshot now.
+    /// Triggers a snapshot immediately.
     pub fn trigger_snapshot(&self) -> ReplicaFuture<'_, ()> {
         self.replica.trigger_snapshot()
     }
 
-    /// How the group stands.
+    /// Returns the group's current status.
     pub fn status(&self) -> GroupStatus {
         self.replica.status()
     }
 
-    /// Waits until the group stands as wanted.
+    /// Waits until the group's status satisfies the predicate.
     pub async fn wait_for(
         &self,
         timeout: Duration,
@@ -144,7 +148,7 @@ impl<M: StateMachine> ReplicationGroup<M> {
         self.replica.wait_for(timeout, &mut predicate).await
     }
 
-    /// Stops the group on this node; its log stays.
+    /// Stops the group on this node. Its log is retained.
     pub async fn stop(&self) {
         self.replica.stop().await;
     }

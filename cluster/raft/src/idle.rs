@@ -1,11 +1,14 @@
-//! One heartbeat for all idle groups that this node leads, to each node that follows any of them.
+//! Coalesced heartbeats: this node sends each follower node one heartbeat for all the idle groups that it
+//! leads.
 //!
-//! A heartbeat of the library wakes a dozen tasks for each group and follower. While a group has no traffic there is nothing to hear but
-//! that its leader lives: its node says so for all such groups at once, and followers note it beside the library.
+//! A heartbeat from the Raft library wakes a dozen tasks per group and follower. While a group has no
+//! traffic, a heartbeat only signals that the leader is alive, so the node sends one for all such groups and
+//! followers record it outside the library.
 //!
-//! **Invariants.** A follower agrees only if it follows this leader in the same term, heard it within its lease, and has the same log, all
-//! of it committed. A group wakes, and its library speaks again, when a follower does not agree or does not answer before the next
-//! heartbeat is due, and before it takes anything in. Reads ask a majority by way of the library in any case.
+//! **Invariants.** A follower accepts the heartbeat only if it follows this leader in the same term, has had
+//! contact with it within the lease, and has an identical, fully committed log. A group wakes and returns to
+//! library heartbeats when a follower rejects a heartbeat or does not respond before the next is due, and
+//! before the group accepts any write. Reads always confirm a quorum through the library.
 
 use crate::codec;
 use crate::types::{GroupId, IdleGroup};
@@ -17,24 +20,24 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// Of these heartbeats; answered by the groups that a follower does not agree about.
+/// The message kind of coalesced heartbeats. The response lists the groups that the follower rejects.
 pub(crate) const KIND: Kind = Kind(28);
-/// The protocol that has them.
+/// The first protocol version that supports coalesced heartbeats.
 pub(crate) const MIN_PROTOCOL_VERSION: u16 = 5;
 
-/// Who sends a group's heartbeats.
+/// The component that sends a group's heartbeats.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 enum HeartbeatSource {
-    /// The library.
+    /// The Raft library.
     #[default]
     Awake,
-    /// The node.
+    /// The node, coalesced with other idle groups.
     Idle,
-    /// The library again; a majority may not have answered it yet.
+    /// The Raft library again, but a quorum may not have responded to it yet.
     Waking,
 }
 
-/// How a group's leader keeps in touch with its members. Elsewhere a group is awake.
+/// The heartbeat state of a group on its leader. On other replicas the group is always awake.
 #[derive(Clone, Default)]
 pub(crate) struct Activity(Arc<ActivityState>);
 
@@ -45,37 +48,37 @@ struct ActivityState {
 }
 
 impl Activity {
-    /// Whether the library knows what its followers have heard.
+    /// Returns whether the Raft library has a current view of its followers' acknowledgements.
     pub(crate) fn is_awake(&self) -> bool {
         *self.0.state.borrow() == HeartbeatSource::Awake
     }
 
-    /// Whether the node sends the group's heartbeats.
+    /// Returns whether the node sends the group's heartbeats.
     pub(crate) fn is_idle(&self) -> bool {
         *self.0.state.borrow() == HeartbeatSource::Idle
     }
 
-    /// From now on the node sends the group's heartbeats.
+    /// Switches the group to coalesced heartbeats sent by the node.
     pub(crate) fn enter_idle(&self) {
         self.0.state.send_replace(HeartbeatSource::Idle);
     }
 
-    /// The library is to send them again. Says whether the node did until now.
+    /// Switches heartbeats back to the Raft library. Returns whether the group was idle.
     pub(crate) fn wake(&self) -> bool {
         self.transition(HeartbeatSource::Idle, HeartbeatSource::Waking)
     }
 
-    /// The library knows by itself again.
+    /// Marks the group as awake once the Raft library's view of its followers is current again.
     pub(crate) fn finish_waking(&self) {
         self.transition(HeartbeatSource::Waking, HeartbeatSource::Awake);
     }
 
-    /// Waits until the group is not idle.
+    /// Waits until the group is no longer idle.
     pub(crate) async fn wait_until_woken(&self) {
         drop(self.0.state.subscribe().wait_for(|state| *state != HeartbeatSource::Idle).await);
     }
 
-    /// Whether this leader sends no heartbeats at the moment, see [`crate::lease::is_quiet`].
+    /// Returns whether this leader has currently paused its heartbeats; see [`crate::lease::is_quiet`].
     pub(crate) fn is_quiet(&self) -> bool {
         self.0.is_quiet.load(Ordering::Relaxed)
     }
@@ -95,7 +98,7 @@ impl Activity {
     }
 }
 
-/// When heartbeats are sent: at the same moments for all groups of a node.
+/// The heartbeat schedule, which is aligned across all groups of a node.
 #[derive(Clone, Copy)]
 pub(crate) struct HeartbeatSchedule {
     pub(crate) origin: Instant,
@@ -103,24 +106,24 @@ pub(crate) struct HeartbeatSchedule {
 }
 
 impl HeartbeatSchedule {
-    /// How long it is to the next of them.
+    /// Returns the time until the next heartbeat.
     pub(crate) fn until_next(&self, from: Instant) -> Duration {
         let elapsed_ns = from.saturating_duration_since(self.origin).as_nanos() % self.interval.as_nanos().max(1);
         self.interval.saturating_sub(Duration::from_nanos(u64::try_from(elapsed_ns).unwrap_or(0)))
     }
 }
 
-/// A node, and where a group's members reach it.
+/// A node id and the address at which a group's replicas reach it.
 pub(crate) type Follower = (NodeId, String);
 
 type LedGroups = BTreeMap<GroupId, (IdleGroup, Activity)>;
 
-/// The idle groups that this node leads, by who follows them.
+/// The idle groups that this node leads, indexed by follower.
 #[derive(Default)]
 pub(crate) struct IdleGroups(Mutex<BTreeMap<Follower, LedGroups>>);
 
 impl IdleGroups {
-    /// From now on the group's followers hear of its leader with those of others, until the answer is dropped.
+    /// Includes the group in the coalesced heartbeats to its followers until the returned guard is dropped.
     pub(crate) fn add(
         self: &Arc<Self>,
         idle: IdleGroup,
@@ -141,13 +144,13 @@ impl IdleGroups {
         IdleGuard { groups: self.clone(), group: idle.group, followers }
     }
 
-    /// Sends heartbeats to a follower until no idle group has it.
+    /// Sends heartbeats to a follower for as long as it belongs to any idle group.
     async fn send_heartbeats(self: Arc<Self>, follower: Follower, link: Link, schedule: HeartbeatSchedule) {
         loop {
             tokio::time::sleep(schedule.until_next(Instant::now())).await;
             let Some(groups) = self.groups_of(&follower) else { return };
             let idle: Vec<IdleGroup> = groups.iter().map(|(idle, _)| *idle).collect();
-            // Long enough before the next one is due.
+            // Time out well before the next heartbeat is due.
             let timeout = schedule.interval * 3 / 4;
             let response = link.call(KIND, 0, codec::idle_groups(&idle), timeout).await;
             let rejected = response.ok().and_then(|response| codec::read_group_ids(response).ok());
@@ -159,7 +162,7 @@ impl IdleGroups {
         }
     }
 
-    /// The idle groups that a follower has; where there are none, it is forgotten.
+    /// Returns a follower's idle groups. Removes the follower if it has none.
     fn groups_of(&self, follower: &Follower) -> Option<Vec<(IdleGroup, Activity)>> {
         let mut by_follower = self.lock();
         let groups: Vec<_> = by_follower.get(follower)?.values().cloned().collect();
@@ -175,7 +178,7 @@ impl IdleGroups {
     }
 }
 
-/// A group among the idle ones; dropped, it leaves them.
+/// A guard that removes its group from the idle groups when dropped.
 pub(crate) struct IdleGuard {
     groups: Arc<IdleGroups>,
     group: GroupId,

@@ -1,15 +1,16 @@
-//! Snapshots on their way in, part by part. Only what is lacking comes: neither what this member's own snapshot has, nor what came
-//! before.
+//! Receives snapshots part by part. Only missing parts are transferred: not those in this replica's own
+//! snapshot, nor those received earlier.
 //!
 //! ```text
 //! <directory>/<group>-<32 hex>      a part that is whole, and a checksum of it
 //! <directory>/<group>-<32 hex>.<n>  one that is being written
 //! ```
-//! Parts stay until a snapshot of their group is in force. So one that was broken off goes on, whichever node sends it next: this
-//! leader or another one, the same snapshot or a later one, and after a restart too.
+//! Parts are retained until a snapshot of their group takes effect. An interrupted transfer therefore
+//! resumes, even after a restart, and regardless of which leader sends next or whether it sends the same
+//! snapshot or a later one.
 //!
-//! **Invariants.** A part that lies here is held against its checksum before it is counted on. As long as somebody takes a
-//! group's snapshot in or reads one, none of its parts is removed.
+//! **Invariants.** A stored part is verified against its checksum before it is relied on. None of a group's
+//! parts is removed while one of its snapshots is being received or read.
 
 use crate::codec::malformed;
 use crate::executor::Executor;
@@ -25,14 +26,14 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-/// The largest snapshot taken in.
+/// The maximum size of an accepted snapshot.
 const STATE_SNAPSHOT_BYTES_MAX: u64 = 1 << 40;
-/// What stands behind each part.
+/// The size of the checksum appended to each part.
 const CHECKSUM_BYTES: usize = 4;
-/// How much of a part is read at once to check it.
+/// The read size used when verifying a part.
 const VERIFY_CHUNK_BYTES: u64 = 1 << 20;
 
-/// See the module. Cheap to clone.
+/// On-disk storage for incoming snapshots. Cheap to clone.
 #[derive(Clone)]
 pub struct Inbox {
     store: Arc<InboxStore>,
@@ -42,12 +43,13 @@ pub struct Inbox {
 struct InboxStore {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
-    /// Tells drafts of one part from each other.
+    /// A counter that distinguishes temporary files for the same part.
     temp_counter: AtomicU64,
     guards: Mutex<HashMap<GroupId, Weak<PartsGuard>>>,
 }
 
-/// Shared by all who need a group's parts; the last one removes them if they are of no use any more.
+/// A guard shared by all users of a group's parts. Dropping the last reference removes the parts if they are
+/// obsolete.
 struct PartsGuard {
     store: Arc<InboxStore>,
     group: GroupId,
@@ -59,7 +61,7 @@ impl Drop for PartsGuard {
         let guards = self.store.guards.lock().unwrap_or_else(PoisonError::into_inner);
         let has_successor = guards.get(&self.group).is_some_and(|guard| guard.strong_count() > 0);
         if self.is_obsolete.load(Ordering::Relaxed) && !has_successor {
-            // What cannot be removed now goes before the next snapshot.
+            // Files that cannot be removed now are removed before the next snapshot.
             let _result = self.store.remove(self.group, |_part| true);
         }
     }
@@ -70,7 +72,7 @@ fn part_file_name(group: GroupId, hash: [u8; 16]) -> String {
 }
 
 impl InboxStore {
-    /// Removes the group's files whose names are chosen.
+    /// Removes the group's files whose names match the predicate.
     fn remove(&self, group: GroupId, predicate: impl Fn(&str) -> bool) -> io::Result<()> {
         let prefix = format!("{}-", group.0);
         for name in self.disk.list(&self.directory)? {
@@ -81,7 +83,7 @@ impl InboxStore {
         Ok(())
     }
 
-    /// Whether a part lies here as it came.
+    /// Returns whether the part is stored here and intact.
     fn has_intact_part(&self, group: GroupId, part: &SnapshotPart) -> bool {
         let verify = || -> io::Result<bool> {
             let file = self.disk.open(&self.directory.join(part_file_name(group, part.hash)))?;
@@ -106,7 +108,8 @@ impl InboxStore {
 }
 
 impl Inbox {
-    /// In a directory of its own. What was being written when the node stopped is removed.
+    /// Creates an inbox in a dedicated directory. Removes files that were partly written when the node
+    /// stopped.
     pub fn new(disk: Arc<dyn Disk>, directory: &Path, executor: Executor) -> io::Result<Self> {
         disk.create_dir(directory)?;
         for name in disk.list(directory)? {
@@ -125,7 +128,8 @@ impl Inbox {
         &self.executor
     }
 
-    /// Begins to take in a group's snapshot that consists of these parts. Those that `own` has too are read from there.
+    /// Starts receiving a group's snapshot made up of `parts`. Parts that `local` also contains are read from
+    /// there.
     pub async fn begin(
         &self,
         group: GroupId,
@@ -141,7 +145,8 @@ impl Inbox {
         self.executor.run_blocking(move || IncomingSnapshot::plan(store, group, parts, local)).await.flatten()
     }
 
-    /// A snapshot of the group is in force, or the member has all of it by other ways: what came in is of no use any more.
+    /// Discards the received parts, because a snapshot of the group has taken effect or the replica has
+    /// caught up by other means.
     pub async fn clear(&self, group: GroupId) -> io::Result<()> {
         let store = self.store.clone();
         let clear = move || {
@@ -164,22 +169,22 @@ impl PartsGuard {
     }
 }
 
-/// Where a part is read from.
+/// The location from which a part is read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Source {
-    /// From this place of the member's own snapshot.
+    /// The replica's own snapshot, at this offset.
     Local(u64),
     Inbox,
 }
 
-/// A part and where it begins in the snapshot.
+/// A part and its start offset in the snapshot.
 struct PlacedPart {
     start: u64,
     part: SnapshotPart,
     source: Source,
 }
 
-/// A part that is being written.
+/// The temporary file of a part that is being written.
 struct PartialFile {
     part_index: usize,
     path: PathBuf,
@@ -188,7 +193,7 @@ struct PartialFile {
     checksum: u32,
 }
 
-/// A snapshot on its way in.
+/// A snapshot that is being received.
 pub struct IncomingSnapshot {
     store: Arc<InboxStore>,
     guard: Arc<PartsGuard>,
@@ -212,7 +217,7 @@ impl IncomingSnapshot {
         }
         let mut offset = 0;
         let mut local_offsets = HashMap::new();
-        // An own snapshot that cannot be listed saves nothing: all of its parts come again.
+        // If the local snapshot's parts cannot be listed, none is reused and all are transferred again.
         for part in local.as_ref().and_then(|local| local.parts().ok()).unwrap_or_default() {
             local_offsets.insert(part, offset);
             offset += part.bytes;
@@ -221,7 +226,7 @@ impl IncomingSnapshot {
         let (mut placed, mut missing_parts) = (Vec::with_capacity(parts.len()), Vec::with_capacity(parts.len()));
         for part in parts {
             let source = local_offsets.get(&part).map_or(Source::Inbox, |offset| Source::Local(*offset));
-            // One that is in the snapshot twice comes once.
+            // A part that occurs twice in the snapshot is transferred once.
             let is_needed = source == Source::Inbox && part.bytes > 0 && seen.insert(part);
             missing_parts.push(is_needed && !store.has_intact_part(group, &part));
             placed.push(PlacedPart { start, part, source });
@@ -230,17 +235,17 @@ impl IncomingSnapshot {
         Ok(Self { store, guard, parts: placed, missing_parts, local, partial: None })
     }
 
-    /// For each part whether it has to come.
+    /// Returns, for each part, whether it must be transferred.
     pub fn missing_parts(&self) -> &[bool] {
         &self.missing_parts
     }
 
-    /// What has to come, in order, as stretches of the snapshot.
+    /// Returns the byte ranges of the snapshot that must be transferred, in order.
     pub fn missing_ranges(&self) -> Vec<Range<u64>> {
         byte_ranges(self.parts.iter().map(|placed| placed.part.bytes).zip(self.missing_parts.iter().copied()))
     }
 
-    /// Takes in what lies at `offset`, the next bytes that are lacking.
+    /// Writes a chunk at `offset`, which must be the next missing bytes.
     pub fn write_chunk(&mut self, mut offset: u64, mut bytes: Bytes) -> io::Result<()> {
         while !bytes.is_empty() {
             let part_index = self.parts.partition_point(|placed| placed.start <= offset).wrapping_sub(1);
@@ -278,7 +283,7 @@ impl IncomingSnapshot {
         Ok(PartialFile { part_index, path, file, written: 0, checksum: 0 })
     }
 
-    /// The snapshot, if all of it is there; read from where its parts lie.
+    /// Returns the snapshot if it is complete. Its parts are read from wherever they are stored.
     pub fn finish(self) -> io::Result<Arc<dyn StateSnapshotContent>> {
         if self.missing_parts.contains(&true) {
             return Err(malformed("a snapshot with a part missing"));
@@ -288,7 +293,7 @@ impl IncomingSnapshot {
     }
 }
 
-/// The parts that are chosen, as stretches of the whole.
+/// Returns the selected parts as byte ranges of the snapshot.
 pub(crate) fn byte_ranges(parts: impl Iterator<Item = (u64, bool)>) -> Vec<Range<u64>> {
     let mut byte_ranges: Vec<Range<u64>> = Vec::new();
     let mut start = 0;
@@ -304,13 +309,13 @@ pub(crate) fn byte_ranges(parts: impl Iterator<Item = (u64, bool)>) -> Vec<Range
     byte_ranges
 }
 
-/// A snapshot whose parts are all here.
+/// A snapshot whose parts are all available locally.
 struct AssembledSnapshot {
     store: Arc<InboxStore>,
     guard: Arc<PartsGuard>,
     parts: Vec<PlacedPart>,
     local: Option<Arc<dyn StateSnapshotContent>>,
-    /// The part that was read last.
+    /// The open file of the most recently read part.
     open: Mutex<Option<(usize, Arc<dyn File>)>>,
 }
 

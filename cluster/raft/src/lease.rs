@@ -1,4 +1,5 @@
-//! How long a leader that is not heard any more is still followed, and how long one that is not answered still speaks.
+//! Leader leases: how long a follower stays with an unresponsive leader, and how long a leader without a
+//! quorum keeps sending.
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -6,14 +7,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// When this member last heard its leader.
+/// The time of this replica's last contact with its leader.
 #[derive(Clone)]
 pub(crate) struct LeaderContact {
-    /// The node's beginning, from which heartbeats are counted too.
+    /// The node's start time, which is also the origin of the heartbeat schedule.
     pub(crate) origin: Instant,
-    /// So long a member that has heard its leader votes for nobody else.
+    /// How long after contact with its leader a replica rejects other candidates.
     pub(crate) lease: Duration,
-    /// In microseconds after the beginning, with a bit behind them: whether the leader was heard beside the library. None yet is 0.
+    /// Microseconds since the start time, followed by one low bit that is set if the contact bypassed the
+    /// Raft library. 0 means no contact yet.
     last_contact: Arc<AtomicU64>,
 }
 
@@ -22,13 +24,14 @@ impl LeaderContact {
         Self { origin, lease, last_contact: Arc::default() }
     }
 
-    /// The library has heard a leader.
+    /// Records that the Raft library received a message from a leader.
     pub(crate) fn record_leader(&self) {
         self.record(0);
     }
 
-    /// The leader's node says that it lives, and the library hears nothing of it. That counts for as long as the leader was heard within
-    /// its lease: afterwards the library may be about to stand for election, and only it can be told not to.
+    /// Records a coalesced heartbeat, which bypasses the Raft library. It only counts while the lease is
+    /// valid: after that the library may be about to start an election, which only a message through the
+    /// library can prevent.
     pub(crate) fn record_idle_leader(&self) -> bool {
         let is_lease_valid = self.elapsed().is_some_and(|elapsed| elapsed < self.lease);
         if is_lease_valid {
@@ -37,19 +40,21 @@ impl LeaderContact {
         is_lease_valid
     }
 
-    /// How long it is since a leader was heard, if one was.
+    /// Returns the time since the last contact with a leader, if there was one.
     pub(crate) fn elapsed(&self) -> Option<Duration> {
         let encoded = Some(self.last_contact.load(Ordering::Relaxed)).filter(|encoded| *encoded > 0)?;
         Some(self.origin.elapsed().saturating_sub(Duration::from_micros(encoded >> 1)))
     }
 
-    /// Whether this member votes for nobody else, though its library would.
+    /// Returns whether this replica must reject other candidates although the Raft library would grant its
+    /// vote.
     pub(crate) fn withholds_vote(&self) -> bool {
         self.is_out_of_band() && self.elapsed().is_some_and(|elapsed| elapsed < self.lease)
     }
 
-    /// How long after the last sign of its leader this member's library looks at the time. It draws by itself how long it waits after a
-    /// lease that it knows of; for others that is drawn here, so that members do not stand for election all at once.
+    /// Returns how long after the last leader contact to tick this replica's Raft library. The library
+    /// randomises its own delay after a lease that it knows of. For other leases the delay is randomised
+    /// here, so that replicas do not all start elections at once.
     pub(crate) fn tick_delay(&self, wait_min: Duration, wait_max: Duration) -> Duration {
         if !self.is_out_of_band() {
             return self.lease;
@@ -69,8 +74,8 @@ impl LeaderContact {
     }
 }
 
-/// Whether a leader that a majority has not answered for so long is quiet: by turns it is, and then it sends, so that members who reach each
-/// other can elect another one.
+/// Returns whether a leader without a quorum response for this long should pause its heartbeats. It
+/// alternates between pausing and sending, so that replicas that can reach each other can elect a new leader.
 pub(crate) fn is_quiet(since_quorum_ack: Duration, lease: Duration, period: Duration) -> bool {
     let overdue = since_quorum_ack.checked_sub(lease);
     overdue.is_some_and(|overdue| (overdue.as_nanos() / period.as_nanos().max(1)).is_multiple_of(2))

@@ -1,23 +1,25 @@
-//! Replication: many groups on a node, over one write-ahead log and one set of connections.
+//! Multi-Raft replication: many groups per node, sharing one write-ahead log and one set of connections.
 //!
-//! A [`ReplicationGroup`] puts [`EntryBatch`]s into a log that a majority holds, and applies them to its [`StateMachine`] in the same
-//! order on every member. This crate is the only one that knows which replication library does it.
+//! A [`ReplicationGroup`] appends [`EntryBatch`]s to a log stored on a quorum, and applies them to its
+//! [`StateMachine`] in the same order on every replica. No other crate depends on the choice of Raft library.
 //!
-//! **Who runs.** One *log writer* thread writes for all groups ([`LogWriter`]); each group has a *machine* thread that
-//! owns its state ([`StateMachine`]); consensus and connections are tasks that hold neither. Requests to followers are
-//! pipelined, and sent while the leader's own disk still writes.
+//! **Threads.** One *log writer* thread writes for all groups ([`LogWriter`]), and each group has a *state
+//! machine* thread that owns its state ([`StateMachine`]). Consensus and connections run as tasks that block
+//! neither. Requests to followers are pipelined and sent while the leader's own disk write is in progress.
 //!
-//! **What is durable when.** A vote, before it is given. An entry, before this node counts as one that has it. How
-//! far a group is committed: with the next write, or within 50 ms; after a restart the machine is brought at least
-//! so far from its last snapshot. A snapshot ([`StateSnapshot`]), before the log behind it is thrown away.
+//! **Durability.** A vote is durable before it is granted. An entry is durable before this node counts
+//! towards its quorum. A group's commit index is persisted with the next write or within 50 ms; after a
+//! restart, the state machine is replayed from its last snapshot at least up to that index. A snapshot
+//! ([`StateSnapshot`]) is durable before the log that it covers is purged.
 //!
-//! **What can go wrong.** A failed write stops the node ([`LogWriter::failed`]); a machine that cannot go on stops
-//! its group. A wiped node must come back under a new id: under the old one it could vote twice.
+//! **Failure modes.** A failed write stops the node ([`LogWriter::failed`]), and a failed state machine stops
+//! its group. A wiped node must rejoin under a new id, because under the old one it could vote twice.
 //!
-//! Tested by the replication library's own suite for logs (`src/suite.rs`) and by three nodes over loopback
+//! Tested with the Raft library's own log storage suite (`src/suite.rs`) and with three nodes over loopback
 //! (`tests/three.rs`).
 
-// A group brings the whole replication library with it, which would be compiled for minutes once more for tests that need none.
+// A group instantiates the entire Raft library, which would take minutes to compile again for unit tests that
+// do not need it.
 #![cfg_attr(test, allow(dead_code, unused_imports, reason = "what a group uses"))]
 
 mod adapter;

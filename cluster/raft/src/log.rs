@@ -1,4 +1,4 @@
-//! One group's log as the replication library wants it.
+//! One group's log, adapted to the Raft library's storage interface.
 
 use crate::codec;
 use crate::executor::{Executor, JobSender};
@@ -18,13 +18,13 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 
-/// Entries handed on at once, in bytes: the library limits their number only.
+/// The maximum bytes of entries returned by one read. The Raft library only limits their number.
 const READ_BYTES_MAX: usize = 4 << 20;
 
-/// A vote that is not on the disk after this holds its group up.
+/// A group is reported as stalled if a vote is not durable within this time.
 const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 
-/// See the module. Cheap to clone; all clones see one log.
+/// A handle to one group's log. Cheap to clone; all clones share the same log.
 #[derive(Clone)]
 pub(crate) struct GroupLog {
     group: GroupId,
@@ -50,7 +50,7 @@ impl GroupLog {
         self.commands.send(command).map_err(|_| io::Error::other("the write-ahead log is closed"))
     }
 
-    /// Whether the group stands still, because a full disk does not take what the group cannot go on without.
+    /// Watches whether the group is stalled because a full disk blocks a write that it needs to proceed.
     pub(crate) fn stalled(&self) -> watch::Receiver<bool> {
         self.stalled.subscribe()
     }
@@ -69,27 +69,27 @@ impl GroupLog {
         result.map_err(|_| io::Error::other("the write-ahead log is closed"))?
     }
 
-    /// The group's log as it is known in memory.
+    /// Returns the in-memory state of the group's log.
     pub(crate) fn tail(&self) -> Arc<Tail> {
         self.tail.clone()
     }
 
-    /// The first entry that is there, or would be.
+    /// Returns the index of the first retained entry, or of the next entry if the log is empty.
     pub(crate) fn first_index(&self) -> u64 {
         self.tail.bounds().0.map_or(0, |purged| purged.index + 1)
     }
 
-    /// The last entry that is known to be committed.
+    /// Returns the last entry known to be committed.
     pub(crate) fn committed(&self) -> Option<LogPosition> {
         self.tail.committed()
     }
 
-    /// Nobody else needs the entries up to here.
+    /// Releases the hold on entries up to `through`, which no other consumer needs.
     pub(crate) fn release(&self, through: u64) {
         self.tail.state().release_through(through);
     }
 
-    /// Entries from `start` to before `end`: as many as are handed on at once.
+    /// Reads entries in `start..end`, up to the size limit of one read.
     pub(crate) async fn read(&self, start: u64, end: u64) -> io::Result<Vec<RaftEntry>> {
         let contents = self.tail.contents(start, end, READ_BYTES_MAX);
         if contents.iter().all(|content| matches!(content, EntryContent::Cached { .. })) {
@@ -121,7 +121,7 @@ fn entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
     }
 }
 
-/// Why a member stops that has what its leader lacks.
+/// Returns the error message for a replica that halts because its leader is missing committed entries.
 pub(crate) fn leader_missing_entries_message(committed: u64, from: u64) -> String {
     format!(
         "this member has entries up to {committed} that are committed, and its leader lacks them from {from} on. It keeps them. Another \
@@ -129,7 +129,7 @@ pub(crate) fn leader_missing_entries_message(committed: u64, from: u64) -> Strin
     )
 }
 
-/// A range as first and one past the last.
+/// Converts a range to an inclusive start and an exclusive end.
 fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
     let start = match range.start_bound() {
         Bound::Included(start) => *start,
@@ -163,7 +163,8 @@ impl RaftLogReader<Types> for GroupLog {
         self.read(start, end).await
     }
 
-    /// A piece at a time, so that a machine that is far behind does not pull the whole log into memory.
+    /// Streams in chunks, so that a state machine that is far behind does not load the entire log into
+    /// memory.
     async fn entries_stream<RB>(
         &mut self,
         range: RB,
@@ -236,7 +237,8 @@ impl RaftLogStorage<Types> for GroupLog {
 
     async fn truncate_after(&mut self, last_log_id: Option<LogId>) -> Result<(), io::Error> {
         let from = last_log_id.map_or(0, |id| id.index + 1);
-        // What is committed was answered: a leader that lacks it runs on an older copy of its disk, or won without a true majority.
+        // Committed entries were acknowledged to clients. A leader without them runs on a stale copy of its
+        // disk, or was elected without a valid quorum.
         if let Some(committed) = self.tail.committed().filter(|committed| committed.index >= from) {
             return Err(io::Error::other(leader_missing_entries_message(committed.index, from)));
         }

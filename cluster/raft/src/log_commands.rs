@@ -1,4 +1,4 @@
-//! What a group's log asks the log writer to do, and who is told once it is done.
+//! Commands that a group's log sends to the log writer, and their completion callbacks.
 
 use crate::tail::Tail;
 use crate::term_starts::TermStarts;
@@ -8,11 +8,11 @@ use std::io;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// Told when an order is durable, or why it is not.
+/// Notified when a command is durable or has failed.
 pub(crate) enum Completion {
-    /// The library's own callback.
+    /// The Raft library's callback.
     Flushed(IOFlushed<Types>),
-    /// The waiting caller.
+    /// A channel to the waiting caller.
     Waiting(oneshot::Sender<io::Result<()>>),
 }
 
@@ -20,22 +20,22 @@ impl Completion {
     pub(crate) fn complete(self, result: io::Result<()>) {
         match self {
             Self::Flushed(callback) => callback.io_completed(result),
-            // The caller has gone; the write stands all the same.
+            // The caller may have gone away; the write still takes effect.
             Self::Waiting(sender) => drop(sender.send(result)),
         }
     }
 }
 
-/// What the log writer is asked to do.
+/// A command for the log writer.
 pub(crate) enum LogCommand {
-    /// Append to a group's log.
+    /// Appends entries to a group's log.
     Entries { group: GroupId, entries: Vec<RaftEntry>, tail: Arc<Tail>, completion: Completion },
-    /// Remember a vote, and where the terms of freed entries began.
+    /// Persists a vote and the term starts of purged entries.
     Vote { group: GroupId, vote: Vote, purged_terms: TermStarts, completion: Completion },
-    /// Remember how far a group is committed, and what is known of its other members' logs; not urgent.
+    /// Persists a group's commit index and what is known about the other replicas' logs. Not urgent.
     Committed { group: GroupId, at: LogPosition, tail: Arc<Tail> },
-    /// Entries from here on are void.
+    /// Discards the entries from this index on.
     Truncate { group: GroupId, from: u64 },
-    /// Entries up to here are no longer needed; afterwards files below `keep_from` are recycled.
+    /// Purges entries up to this position; files below `keep_from` are then recycled.
     Purge { group: GroupId, up_to: LogPosition, completion: Completion },
 }

@@ -1,10 +1,10 @@
-//! The one worker that writes: every group's entries, votes and marks go through it, in one order, into the node's
-//! one write-ahead log, and whatever has queued up shares one durable write.
+//! The single log writer. It writes the entries, votes and commit indexes of all groups to the node's
+//! write-ahead log in one order, and everything queued shares one durable write (group commit).
 //!
-//! **Invariants.** A vote or an entry is reported durable only after the write that holds it has come back, and a
-//! later one never before an earlier one. After the first failed write nothing is written or reported any more:
-//! the node has to stop and recover. A full disk is no failure: what came before is made durable and told, and the next
-//! entry waits until there is room.
+//! **Invariants.** A vote or entry is reported durable only after its write has completed, and always in
+//! order. After the first failed write nothing more is written or acknowledged: the node must stop and
+//! recover. A full disk is not a failure: earlier writes are made durable and acknowledged, and the next
+//! entry waits for free space.
 
 use crate::codec::{self, BytesReader, BytesWriter};
 use crate::executor::{Closed, Executor, JobSender, Queue};
@@ -31,25 +31,26 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
-/// Orders that may wait; a caller with one more waits with it.
+/// The capacity of the command queue. Callers wait when it is full.
 const COMMANDS_MAX: usize = 4_096;
-/// A commit mark alone is not worth a write of its own at once: it goes with the next one, or after this long.
+/// A commit index alone does not justify an immediate write. It is flushed with the next write, or after this
+/// delay.
 const COMMIT_INDEX_FLUSH_DELAY: Duration = Duration::from_millis(50);
-/// With nothing left to write, nobody looks after the log for so long.
+/// The interval of log maintenance when there is nothing to write.
 const IDLE_MAINTENANCE_INTERVAL: Duration = Duration::from_secs(1);
-/// Names under which a group's standing words are kept in the log.
+/// The keys under which a group's persistent metadata is stored in the log.
 const VOTE: u16 = 1;
 const COMMITTED: u16 = 2;
 
-/// A node's write-ahead log, shared by all its groups. The worker behind it ends, after what is queued, when this is
-/// dropped and the last group with it.
+/// A node's write-ahead log, shared by all its groups. Its worker drains the queue and exits once this and
+/// the last group are dropped.
 pub struct LogWriter {
     executor: Executor,
     commands: JobSender<LogCommand>,
     reader: WalReader,
     groups: Arc<Mutex<HashMap<GroupId, Arc<Tail>>>>,
     cache_bytes_max: usize,
-    /// So much of each group's log is kept for its archive.
+    /// The maximum bytes of each group's log retained for archiving.
     retained_bytes_max: Option<u64>,
     failed: watch::Receiver<Option<String>>,
     disk_space: DiskSpace,
@@ -58,7 +59,7 @@ pub struct LogWriter {
 }
 
 impl LogWriter {
-    /// Opens or creates the log in `directory` and reads what every group had in it. Each group may cache
+    /// Opens or creates the log in `directory` and recovers the state of every group. Each group may cache
     /// `cache_bytes_max` bytes of its newest entries.
     pub fn open(
         executor: &Executor,
@@ -112,14 +113,15 @@ impl LogWriter {
         })
     }
 
-    /// The same, for groups whose entries are kept until [`ReplicationGroup::archived`](crate::ReplicationGroup::archived) lets them go, up to so many bytes
-    /// for each group; every entry counts 4 KiB more than its length.
+    /// Retains each group's entries until
+    /// [`ReplicationGroup::mark_archived`](crate::ReplicationGroup::mark_archived) releases them, up to
+    /// `bytes_max` bytes per group. Each entry counts as its length plus 4 KiB.
     #[must_use]
     pub fn with_retention(self, bytes_max: u64) -> Self {
         Self { retained_bytes_max: Some(bytes_max), ..self }
     }
 
-    /// A group's part of the log; empty where the group is new here.
+    /// Returns a group's part of the log, which is empty if the group is new on this node.
     pub(crate) fn group(&self, group: GroupId) -> GroupLog {
         let mut groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
         let tail = groups
@@ -132,38 +134,39 @@ impl LogWriter {
         GroupLog::new(group, tail, self.commands.clone(), self.reader.clone(), self.executor.clone())
     }
 
-    /// Who works for the node.
+    /// Returns the node's executor.
     pub(crate) fn executor(&self) -> &Executor {
         &self.executor
     }
 
-    /// From when on the node's groups count their heartbeats, all of them from the same moment.
+    /// Returns the common origin of the heartbeat schedules of all the node's groups.
     pub(crate) fn opened_at(&self) -> tokio::time::Instant {
         self.opened_at
     }
 
-    /// The node's groups without traffic, whose heartbeats go together.
+    /// Returns the node's idle groups, whose heartbeats are coalesced.
     pub(crate) fn idle_groups(&self) -> &Arc<IdleGroups> {
         &self.idle_groups
     }
 
-    /// Up to which entry a group's log was thrown away: whatever its machine holds has to reach so far.
+    /// Returns the index up to which a group's log is purged. Its state machine must have applied at least
+    /// that far.
     pub fn purged(&self, group: GroupId) -> u64 {
         let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
         groups.get(&group).and_then(|tail| tail.bounds().0).map_or(0, |position| position.index)
     }
 
-    /// What the logs tell of older copies of disks.
+    /// Returns a view of the logs that is used to detect stale copies of disks.
     pub fn witness(&self) -> LogWitness {
         LogWitness::new(self.groups.clone())
     }
 
-    /// The room on the node's disk; short while the log waits for some.
+    /// Returns the node's disk space state, which is low while the log waits for space.
     pub fn disk_space(&self) -> &DiskSpace {
         &self.disk_space
     }
 
-    /// Says why, once the log can no longer be written; the node must stop then.
+    /// Watches for the error that makes the log unwritable. The node must stop once it is set.
     pub fn failed(&self) -> watch::Receiver<Option<String>> {
         self.failed.clone()
     }
@@ -173,7 +176,7 @@ fn log_position(index: LogIndex, term: u64) -> LogPosition {
     LogPosition { term, index: index.get() }
 }
 
-/// Takes one frame of the log into the snapshot of its group.
+/// Applies one log frame to the recovered state of its group.
 fn recover(
     states: &mut HashMap<GroupId, TailState>,
     position: Position,
@@ -212,26 +215,27 @@ fn recover(
     Ok(())
 }
 
-/// The worker's own things.
+/// The state owned by the writer thread.
 struct LogWorker {
     executor: Executor,
     wal: Wal,
     queue: Queue<LogCommand>,
     groups: Arc<Mutex<HashMap<GroupId, Arc<Tail>>>>,
-    /// Orders that are staged but not durable.
+    /// Commands that are staged but not yet durable.
     staged: Vec<StagedWrite>,
     failure_sender: watch::Sender<Option<String>>,
     disk_space: DiskSpace,
     reserve: Reserve,
 }
 
-/// A file in reserve. A leader's heartbeats are answered behind the entries before them, so entries that wait for room
-/// would hold up reads too: writes are turned away while there is room for what is on its way.
+/// The state of the spare segment file. Heartbeat responses queue behind earlier entries, so entries waiting
+/// for disk space would block reads too. New writes are therefore rejected while there is still space for
+/// those in flight.
 #[derive(Default)]
 struct Reserve {
-    /// The file of the log that was being written when it was looked after last.
+    /// The segment that was active when the reserve was last checked.
     checked_segment: Option<SegmentNumber>,
-    /// There is none.
+    /// Set while there is no spare segment.
     low_space_guard: Option<WaitGuard>,
 }
 
@@ -240,14 +244,14 @@ struct StagedWrite {
     positions: Option<EntryPositions>,
 }
 
-/// Where entries of one group will lie once the write is done.
+/// The positions that one group's entries will have once the write completes.
 struct EntryPositions {
     tail: Arc<Tail>,
     entries: Vec<(LogPosition, Position)>,
 }
 
 impl LogWorker {
-    /// Works until nobody can send orders any more; after a fault it only says so.
+    /// Runs until all command senders are dropped. After an error it only rejects commands.
     async fn run(mut self) {
         if let Err(error) = self.serve().await {
             self.fail(&error);
@@ -291,7 +295,8 @@ impl LogWorker {
         }
     }
 
-    /// Looks after the file in reserve; where there is no room for one, the node is short of room.
+    /// Ensures that a spare segment exists. If there is no space for one, marks the node as low on disk
+    /// space.
     fn ensure_reserve(&mut self) -> Result<(), WalError> {
         self.reserve.checked_segment = Some(self.wal.segment());
         match self.wal.spares().ensure_one() {
@@ -307,7 +312,7 @@ impl LogWorker {
         Ok(())
     }
 
-    /// Stages an order, and all that wait behind it.
+    /// Stages a command and all those queued behind it.
     async fn stage_queued(&mut self, command: LogCommand) -> Result<(), WalError> {
         self.write(command).await?;
         while let Some(command) = self.queue.try_next() {
@@ -324,7 +329,7 @@ impl LogWorker {
         }
     }
 
-    /// Makes everything staged durable and tells who waits.
+    /// Makes all staged commands durable and notifies their waiters.
     fn commit(&mut self) -> Result<(), WalError> {
         let started = Instant::now();
         self.wal.commit()?;
@@ -392,8 +397,8 @@ impl LogWorker {
         self.stage_with_retry(|wal| wal.append_control(control)).await
     }
 
-    /// Stages something, however long that takes on a full disk, unless the node stops. What was staged before is durable
-    /// meanwhile, and told.
+    /// Stages a record, retrying on a full disk until it succeeds or the node stops. Records staged earlier
+    /// are made durable and acknowledged in the meantime.
     async fn stage_with_retry(
         &mut self,
         mut stage: impl FnMut(&mut Wal) -> Result<Position, WalError> + Send,
@@ -427,8 +432,9 @@ impl LogWorker {
         let purge = Control::Purge { group: wal::GroupId::new(group.0), up_to: index, term: up_to.term };
         self.control(&purge).await?;
         self.staged.push(StagedWrite { done, positions: None });
-        // The purge must be durable before the files that it frees are overwritten. And only now does everything
-        // staged have its place: what has none is not written yet, so it will lie in this segment or a later one.
+        // The purge must be durable before the segments that it frees are overwritten. The commit also
+        // assigns positions to all staged entries: any entry still without one is not written yet, so it will
+        // go to this segment or a later one.
         self.commit()?;
         let oldest = {
             let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
@@ -437,7 +443,7 @@ impl LogWorker {
         self.wal.release(oldest.unwrap_or_else(|| self.wal.segment()))
     }
 
-    /// The end: everything that waits is told why.
+    /// Records a fatal error and returns it to all waiters.
     fn fail(&mut self, error: &WalError) {
         let reason = error.to_string();
         tracing::error!(%reason, "the write-ahead log failed; the node must stop");
@@ -447,7 +453,7 @@ impl LogWorker {
         }
     }
 
-    /// After the end: everything that still comes is told why.
+    /// Rejects every further command with the fatal error.
     async fn reject_remaining(&mut self) {
         let reason = self.failure_sender.borrow().clone().unwrap_or_default();
         while let Ok(command) = self.queue.next_within(COMMIT_INDEX_FLUSH_DELAY).await {
@@ -486,7 +492,7 @@ mod tests {
         Completion::Waiting(tokio::sync::oneshot::channel().0)
     }
 
-    /// A desk with small files, for one group.
+    /// Creates a worker for one group with small segments.
     fn worker(disk: Arc<MemoryDisk>) -> (LogWorker, Arc<Tail>) {
         let options = WalOptions { segment_bytes: 32 << 10, ..WalOptions::new(1) };
         let mut visit = |_: Position, _: RecoveredFrame<'_>| Ok(());
@@ -518,7 +524,8 @@ mod tests {
         assert!(matches!(result, Err(WalError::Full { .. })), "{result:?}");
     }
 
-    /// Entries and a purge that wait together: the entries fill several files before any of them has its place.
+    /// Entries and a purge are queued together, and the entries fill several segments before any of them has
+    /// a position.
     #[tokio::test]
     async fn purge_keeps_segments_of_staged_entries() {
         let (mut worker, tail) = worker(Arc::new(MemoryDisk::new()));

@@ -1,47 +1,48 @@
-//! Bugs that the simulator must find. This file, and every place that asks it, is only in builds with the feature
-//! `planted`, which only the simulator turns on, and only to try its oracles.
+//! Injected bugs that the simulator must detect. This file and all its call sites are compiled only with the
+//! `planted` feature, which only the simulator enables, and only to test its oracles.
 
 use std::sync::atomic::{AtomicU8, Ordering};
 
-/// A bug that somebody could have written.
+/// A plausible bug to inject.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub enum Bug {
-    /// Entries count as durable while they are only staged; they are written when the queue runs empty.
+    /// Staged entries are reported as durable, but are only written once the queue is empty.
     AckedBeforeDurable = 1,
-    /// A vote is given and not written down.
+    /// A vote is granted but not persisted.
     LostVote = 2,
-    /// Entries that a new leader declared void are not declared void in the log.
+    /// A truncation ordered by a new leader is not recorded in the log.
     ForgottenTruncation = 3,
-    /// A purge takes one entry too many.
+    /// A purge removes one entry too many.
     PurgeOffByOne = 4,
-    /// A leader answers reads without asking whether it still leads.
+    /// A leader serves reads without confirming its leadership.
     StaleRead = 5,
-    /// A leader that starts again goes on leading in its old term.
+    /// A restarted leader continues to lead in its old term.
     LeaderRestored = 6,
-    /// A checkpoint says that it stands one entry earlier than it does, so that one is applied twice.
+    /// A checkpoint reports a position one entry too early, so that entry is applied twice.
     AppliedTwice = 7,
-    /// A batch that is split by shard loses a fen.
+    /// Splitting a batch by shard loses one fen.
     LostFen = 8,
-    /// The leg of a transfer between shards moves a fen less than was reserved.
+    /// A leg of a cross-shard transfer moves one fen less than was reserved.
     LostInClearing = 9,
-    /// A leg that is asked again is done again.
+    /// A retried leg is executed twice.
     LegTwice = 10,
-    /// A member that applies the log without a client to answer passes over payments that are refused, and forgets so that
-    /// their ids are used.
+    /// A replica that applies the log with no client waiting skips rejected payments, and so does not record
+    /// that their ids are used.
     ForgottenRejection = 11,
-    /// A backup takes the checkpoint that each shard has ready, not one of when all stood still; and nobody compares them.
+    /// A backup takes each shard's latest checkpoint instead of one made while all shards were paused, and
+    /// the checkpoints are not compared.
     InconsistentBackup = 12,
-    /// Log times go by the leaders' clocks alone, whatever follows from what.
+    /// Log times follow only the leaders' clocks and ignore causality.
     LogTimeOfClock = 13,
-    /// Shards believe whatever node let a command in, however old the grants are that it knows.
+    /// Shards trust the node that admitted a command, however stale that node's grants are.
     GrantsOfGateway = 14,
-    /// A part of a claim goes to its buyer, whatever became of the payment.
+    /// A share of a claim is transferred to its buyer regardless of the payment's outcome.
     ClaimWithoutMoney = 15,
 }
 
 impl Bug {
-    /// All of them.
+    /// All injectable bugs.
     pub const ALL: [Self; 15] = [
         Self::AckedBeforeDurable,
         Self::LostVote,
@@ -63,12 +64,12 @@ impl Bug {
 
 static INJECTED: AtomicU8 = AtomicU8::new(0);
 
-/// Plants a bug into this process.
+/// Injects a bug into this process.
 pub fn inject(bug: Bug) {
     INJECTED.store(bug as u8, Ordering::SeqCst);
 }
 
-/// Whether this bug is here.
+/// Returns whether this bug is injected.
 pub fn is_injected(bug: Bug) -> bool {
     INJECTED.load(Ordering::SeqCst) == bug as u8
 }

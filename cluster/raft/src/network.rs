@@ -1,4 +1,5 @@
-//! The side of the replication that speaks: votes, entries, snapshots and hand-overs, each on its lane.
+//! The sending side of replication: votes, entries, snapshots and leadership transfers, each on its own
+//! stream.
 
 use crate::adapter::Snapshot;
 use crate::codec::{self, BytesReader, BytesWriter};
@@ -28,7 +29,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
 
-/// Frames of the replication.
+/// Frame kinds of the replication protocol.
 pub(crate) mod kind {
     use fen_net::Kind;
     pub(crate) const APPEND: Kind = Kind(16);
@@ -42,35 +43,35 @@ pub(crate) mod kind {
     pub(crate) const STATE_SNAPSHOT_PARTS: Kind = Kind(24);
     pub(crate) const STATE_SNAPSHOT_MISSING: Kind = Kind(25);
     pub(crate) const STATE_SNAPSHOT_KEEPALIVE: Kind = Kind(26);
-    /// Of protocol [`HEARTBEATS_SINCE`](super::HEARTBEATS_SINCE).
+    /// Requires protocol version [`HEARTBEATS_SINCE`](super::HEARTBEATS_SINCE).
     pub(crate) const HEARTBEAT: Kind = Kind(27);
-    /// Number 28, of protocol [`SINCE`](crate::idle::SINCE).
+    /// Kind 28. Requires protocol version [`MIN_PROTOCOL_VERSION`](crate::idle::MIN_PROTOCOL_VERSION).
     pub(crate) const IDLE_GROUPS: Kind = crate::idle::KIND;
-    /// Goes before a snapshot. An earlier release refuses it as unknown.
+    /// Sent before a snapshot. Earlier releases reject it as unknown.
     pub(crate) const TERM_STARTS: Kind = Kind(29);
 }
 
-/// Since this protocol a heartbeat is one question with one answer. Before, it was a stream of entries without any, which costs both
-/// sides tasks and queues, many times a second for each group.
+/// First protocol version in which a heartbeat is a single request and response. Earlier versions open an
+/// empty append stream, which costs both sides tasks and queues many times a second per group.
 const HEARTBEATS_SINCE: u16 = 4;
-/// Requests under way to one follower before the first is answered.
+/// Maximum number of in-flight requests per follower.
 const WINDOW_REQUESTS: usize = 16;
-/// Without an answer for so long the peer counts as gone.
+/// A peer that does not respond within this time is considered unreachable.
 const RPC_TIMEOUT: Duration = Duration::from_secs(2);
-/// The receiver of a snapshot says at least so often that it goes on, or it is sent again.
+/// The receiver of a snapshot must report progress at least this often, or the snapshot is sent again.
 const STATE_SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
 const STATE_SNAPSHOT_CHUNK_BYTES: u64 = 1 << 20;
-/// What a snapshot may consist of: as pages of 64 KiB it would be a TiB.
+/// Maximum number of parts in a snapshot: 1 TiB with 64 KiB pages.
 pub(crate) const STATE_SNAPSHOT_PARTS_MAX: usize = 1 << 24;
-/// Parts that are named in one frame.
+/// Number of snapshot parts listed in one frame.
 const PARTS_PER_FRAME: usize = 1 << 16;
 
-/// Makes a group's way to each peer.
+/// Creates a group's client for each peer.
 pub(crate) struct Network {
     pub(crate) group: GroupId,
     pub(crate) links: Links,
     pub(crate) executor: Executor,
-    /// The group's log, which remembers what followers have acknowledged.
+    /// The group's log, which records what followers have acknowledged.
     pub(crate) tail: Arc<Tail>,
     pub(crate) activity: Activity,
 }
@@ -106,7 +107,7 @@ impl Network {
     }
 }
 
-/// Who is at the other end, and in which term of this node.
+/// The remote node, and this node's term when the client was created.
 #[derive(Clone)]
 struct Follower {
     node: u64,
@@ -114,12 +115,12 @@ struct Follower {
     tail: Arc<Tail>,
 }
 
-/// A group's way to one peer.
+/// A group's client for one peer.
 pub(crate) struct Remote {
     group: GroupId,
     control: Link,
     data_link: Link,
-    /// Whether all that it is given to send are heartbeats.
+    /// Whether this client sends only heartbeats.
     heartbeats_only: bool,
     activity: Activity,
     executor: Executor,
@@ -159,7 +160,7 @@ impl Remote {
 }
 
 impl NetStreamAppend<Types> for Remote {
-    /// Keeps up to [`WINDOW_REQUESTS`] under way; the peer answers in the order of the requests.
+    /// Keeps up to [`WINDOW_REQUESTS`] requests in flight. The peer responds in request order.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
@@ -185,7 +186,8 @@ impl NetStreamAppend<Types> for Remote {
             let mut state = state?;
             let has_entries = state.in_flight.recv().await?;
             let response = state.next().await;
-            // What it says to have without being sent any may lie in a snapshot, and not in its log.
+            // A match reported for a request without entries may refer to the follower's snapshot rather than
+            // its log.
             if let (Ok(Ok(Some(matching))), true) = (&response, has_entries) {
                 let Follower { node, term, tail } = &state.follower;
                 tail.state().peers.acknowledged(*node, *term, LogPosition::of(*matching));
@@ -197,7 +199,8 @@ impl NetStreamAppend<Types> for Remote {
     }
 }
 
-/// A request as a follower gets it. It hears of no commit before this node's own disk has the entries: so it knows that they were there.
+/// Encodes a request for a follower. The commit index is capped at what is durable on this node, so the
+/// follower knows that the leader's disk held those entries.
 fn encode_append(mut request: AppendEntriesRequest<Types>, tail: &Tail) -> FrameBody {
     let committed = request.leader_commit.map(LogPosition::of);
     request.leader_commit = committed.and_then(|position| tail.durable(position)).map(LogPosition::log_id);
@@ -206,7 +209,7 @@ fn encode_append(mut request: AppendEntriesRequest<Types>, tail: &Tail) -> Frame
 
 struct ResponseStream {
     call: LinkCall,
-    /// Whether each request has entries.
+    /// For each in-flight request, whether it carries entries.
     in_flight: mpsc::Receiver<bool>,
     follower: Follower,
     _send_task: SendTask,
@@ -224,7 +227,7 @@ impl ResponseStream {
     }
 }
 
-/// Sends requests as they come, while the answers are awaited elsewhere; ends with the exchange.
+/// A task that sends requests as they arrive while another task awaits the responses. It ends with the call.
 struct SendTask(tokio::task::JoinHandle<()>);
 
 impl SendTask {
@@ -336,7 +339,8 @@ impl NetSnapshot<Types> for Remote {
 }
 
 impl Remote {
-    /// Says where the terms of a snapshot began. A follower that stops at this refuses the snapshot, too.
+    /// Sends the first index of each term that the snapshot covers. A follower that halts on this message
+    /// also rejects the snapshot.
     async fn send_term_starts(&self, vote: &Vote, last: LogPosition) -> Result<(), RemoteError> {
         let mut writer = BytesWriter::default();
         self.follower.tail.state().term_starts(last).write(writer.vote(vote));
@@ -347,7 +351,7 @@ impl Remote {
         }
     }
 
-    /// Names the snapshot's parts, hears which of them the follower lacks, and sends those.
+    /// Lists the snapshot's parts, receives the set that the follower is missing, and sends those.
     async fn send_state_snapshot(
         &self,
         vote: Vote,
@@ -389,7 +393,7 @@ impl Remote {
             }
             send(kind::STATE_SNAPSHOT_END, FrameBody::EMPTY).await.map_err(|reason| error(&reason))
         };
-        // A follower without room says so long before the end.
+        // A follower that runs out of disk space reports it long before the transfer ends.
         let response = tokio::select! {
             biased;
             failed = call.next() => return Err(match failed {
@@ -422,7 +426,7 @@ impl Remote {
     }
 }
 
-/// The answer that is waited for, as long as the other side says that it goes on.
+/// Waits for a response of the expected kind for as long as the receiver keeps reporting progress.
 async fn await_snapshot_response(call: &mut LinkCall, expected: Kind) -> Result<Bytes, RemoteError> {
     let timeout_error = NetError::Timeout { milliseconds: 10_000 };
     loop {
@@ -439,7 +443,7 @@ async fn await_snapshot_response(call: &mut LinkCall, expected: Kind) -> Result<
 }
 
 impl NetBackoff<Types> for Remote {
-    /// The links themselves back off from a peer that cannot be reached; this only spaces the attempts.
+    /// Links already back off from an unreachable peer; this only spaces out the retries.
     fn backoff(&self) -> Option<Backoff> {
         Some(Backoff::new(std::iter::repeat(Duration::from_millis(50))))
     }

@@ -1,60 +1,64 @@
-//! What this node knows for certain of its peers' logs.
+//! Positions that peers' logs are known to have reached.
 //!
-//! While a member leads, its followers acknowledge entries, and those that are committed can never be taken back. That is kept with
-//! the mark of how far the group is committed, so it costs no write of its own, and is as durable as the entries themselves.
+//! A leader's followers acknowledge entries, and committed entries can never be truncated. These
+//! acknowledgements are stored in the group's commit marker, so they need no extra write and are as durable
+//! as the entries themselves.
 //!
-//! A leader in turn tells of no commit before its own disk has the entries ([`Tail::durable`](crate::tail::Tail::durable)): so its followers know
-//! of its log what it says is committed.
+//! A leader in turn announces a commit only once the entries are on its own disk
+//! ([`Tail::durable`](crate::tail::Tail::durable)), so followers know that its log holds everything it
+//! reports as committed.
 
 use crate::codec::{BytesReader, BytesWriter};
 use crate::types::LogPosition;
 use std::collections::BTreeMap;
 use std::io;
 
-/// More peers than a group ever has; more of them have no room in one mark of the log.
+/// More peers than a group ever has. Any more would not fit in one log marker.
 const PEERS_MAX: usize = 100;
 
-/// What a peer's log has held for certain.
+/// The state that a peer's log is known to have reached.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct PeerLog {
-    /// The furthest committed entry that it has acknowledged.
+    /// The highest committed entry that the peer has acknowledged.
     pub(crate) position: LogPosition,
-    /// The latest term in which it has voted for this node.
+    /// The latest term in which the peer voted for this node.
     pub(crate) voted_term: u64,
 }
 
-/// Of one group, by the peers' ids.
+/// The known peer logs of one group, by peer id.
 #[derive(Default)]
 pub(crate) struct PeerLogs {
     known: BTreeMap<u64, PeerLog>,
-    /// What followers have acknowledged, and in which term this node led then. It may not be committed yet.
+    /// Each follower's last acknowledged entry, with this node's term as leader at that time. The entry may
+    /// not be committed yet.
     acknowledged: BTreeMap<u64, (u64, LogPosition)>,
 }
 
 impl PeerLogs {
-    /// What a peer's log has held, if anything is known of it.
+    /// Returns the known state of a peer's log, if any.
     pub(crate) fn get(&self, peer: u64) -> Option<PeerLog> {
         self.known.get(&peer).copied()
     }
 
-    /// A follower has written this entry to its disk, while this node led in that term.
+    /// Records that a follower persisted this entry while this node was leader in `term`.
     pub(crate) fn acknowledged(&mut self, peer: u64, term: u64, position: LogPosition) {
         self.acknowledged.insert(peer, (term, position));
     }
 
-    /// A leader's own disk has this committed entry.
+    /// Records that a leader has this committed entry on its own disk.
     pub(crate) fn record_leader_commit(&mut self, peer: u64, position: LogPosition) {
         let known = self.known.entry(peer).or_default();
         known.position = known.position.max(position);
     }
 
-    /// A peer has voted for this node.
+    /// Records that a peer voted for this node.
     pub(crate) fn record_vote(&mut self, peer: u64, term: u64) {
         let known = self.known.entry(peer).or_default();
         known.voted_term = known.voted_term.max(term);
     }
 
-    /// Entries up to `at` are committed, in a term in which this node leads. `is_there` says whether an entry is in its log.
+    /// Records that entries up to `at` are committed, in a term in which this node is leader. `in_log`
+    /// returns whether an entry is in this node's log.
     pub(crate) fn record_commit(&mut self, term: u64, at: LogPosition, in_log: impl Fn(LogPosition) -> bool) {
         for (peer, (leader_term, position)) in &self.acknowledged {
             let is_ours = *leader_term == term && (position.index >= at.index || in_log(*position));
@@ -65,7 +69,7 @@ impl PeerLogs {
         }
     }
 
-    /// For the log, behind the mark of how far the group is committed.
+    /// Serializes the known peer logs, which follow the commit index in the log marker.
     pub(crate) fn write(&self, writer: &mut BytesWriter) {
         let count = self.known.len().min(PEERS_MAX);
         writer.count(count);
@@ -74,7 +78,7 @@ impl PeerLogs {
         }
     }
 
-    /// An earlier release has written none.
+    /// Deserializes the known peer logs. Markers written by earlier releases have none.
     pub(crate) fn read(reader: &mut BytesReader) -> io::Result<Self> {
         let mut logs = Self::default();
         if reader.expect_end().is_ok() {

@@ -1,4 +1,4 @@
-//! The side of the replication that listens: hands each frame to its group.
+//! The receiving side of replication: dispatches each frame to its group.
 
 use crate::adapter::{Snapshot, SnapshotMeta};
 use crate::codec::{self, BytesReader, BytesWriter};
@@ -24,22 +24,23 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 use tokio::sync::{Semaphore, mpsc};
 
-/// Nodes that know this behaviour tell their followers of no commit before their own disk has the entries.
+/// First behaviour version in which a leader announces a commit to its followers only once the entries are on
+/// its own disk.
 const DURABLE_COMMITS_SINCE: u16 = 5;
-/// Requests of one stream that wait for the group.
+/// Maximum number of queued requests per stream.
 const STREAM_REQUESTS_MAX: usize = 32;
-/// Streams and snapshots that one connection may have open.
+/// Maximum number of open streams, and of open snapshot transfers, per connection.
 const OPEN_CALLS_MAX: usize = 256;
-/// Clients' requests that peers may have under way here.
+/// Maximum number of in-flight client requests forwarded by peers.
 const FORWARDED_MAX: usize = 1_024;
-/// Frames of a snapshot that wait to be taken in.
+/// Maximum number of queued frames per incoming snapshot.
 const STATE_SNAPSHOT_FRAMES_MAX: usize = 8;
-/// How often the sender of a snapshot hears that it is being put in force.
+/// Interval between keepalives to the sender while a snapshot is being installed.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Serves requests that peers pass on for their clients.
+/// Handles client requests forwarded by peers.
 pub trait ForwardHandler: Send + Sync + 'static {
-    /// The answer's bytes, or the reason why there is none.
+    /// Returns the encoded response, or an error message.
     fn serve(
         &self,
         group: GroupId,
@@ -47,7 +48,7 @@ pub trait ForwardHandler: Send + Sync + 'static {
     ) -> Pin<Box<dyn Future<Output = Result<Bytes, String>> + Send>>;
 }
 
-/// Sends clients' requests on to the node that leads their group.
+/// Forwards a client request to the leader of its group.
 pub async fn forward(
     link: &fen_net::Link,
     group: GroupId,
@@ -57,7 +58,7 @@ pub async fn forward(
     link.call(kind::FORWARD, group.0, FrameBody::from(request), timeout).await
 }
 
-/// All groups of a node, as its peers find them.
+/// Registry of a node's groups, used to route frames from peers.
 #[derive(Clone)]
 pub struct Groups {
     replicas: Arc<RwLock<HashMap<GroupId, Replica>>>,
@@ -67,24 +68,25 @@ pub struct Groups {
 }
 
 impl Groups {
-    /// None yet. Snapshots that peers send come in by way of `inbox`.
+    /// Creates an empty registry. Snapshots from peers are received through `inbox`.
     pub fn new(inbox: Inbox, serve: Arc<dyn ForwardHandler>) -> Self {
         let forwarded = Arc::new(Semaphore::new(FORWARDED_MAX));
         Self { replicas: Arc::default(), serve, forwarded, inbox }
     }
 
-    /// From now on peers reach this group.
+    /// Makes a group reachable by peers.
     pub fn add<M: StateMachine>(&self, group: ReplicationGroup<M>) {
         let mut replicas = self.replicas.write().unwrap_or_else(PoisonError::into_inner);
         replicas.insert(group.id(), group.into_replica());
     }
 
-    /// From now on they don't.
+    /// Makes a group unreachable by peers.
     pub fn remove(&self, group: GroupId) {
         self.replicas.write().unwrap_or_else(PoisonError::into_inner).remove(&group);
     }
 
-    /// A peer leads these groups, and says that it lives: in which of them it has to speak with this node's member itself.
+    /// Handles a leader's combined heartbeat for its idle groups. Returns the groups in which it must contact
+    /// the local replica directly.
     fn out_of_sync_groups(&self, leader: NodeId, message: Bytes) -> io::Result<Vec<GroupId>> {
         let idle = codec::read_idle_groups(message)?;
         let replicas = self.replicas.read().unwrap_or_else(PoisonError::into_inner);
@@ -111,7 +113,7 @@ impl SessionFactory for Groups {
     }
 }
 
-/// Where a request's answers go.
+/// The destination for responses to a request.
 #[derive(Clone)]
 struct Reply {
     outbox: Outbox,
@@ -128,11 +130,11 @@ impl Reply {
     }
 }
 
-/// One connection.
+/// The state of one peer connection.
 struct PeerSession {
     groups: Groups,
     peer: NodeId,
-    /// Whether the peer tells of no commit before its own disk has the entries.
+    /// Whether the peer announces a commit only once the entries are on its own disk.
     commits_are_durable: bool,
     outbox: Outbox,
     streams: HashMap<u64, mpsc::Sender<AppendEntriesRequest<Types>>>,
@@ -167,12 +169,14 @@ impl PeerSession {
             kind::STATE_SNAPSHOT_BEGIN => self.begin_state_snapshot(self.replica(group)?, message, reply)?,
             kind::STATE_SNAPSHOT_PARTS | kind::STATE_SNAPSHOT_CHUNK | kind::STATE_SNAPSHOT_END => {
                 if let Some(frames) = self.state_snapshots.get(&reply.id) {
-                    // One that has failed has said so; what the leader had sent by then is dropped.
+                    // A failed transfer has already reported its error; frames that the leader sent before
+                    // then are dropped.
                     let _dropped = frames.send((frame_kind, message)).await;
                 }
             }
             _request => {
-                // Answered beside the connection: a vote waits for the disk, and others must not wait for it.
+                // Handled in a separate task: a vote waits for the disk and must not block other requests on
+                // the connection.
                 let (replica, commits_are_durable) = (self.replica(group)?, self.commits_are_durable);
                 tokio::spawn(async move {
                     match replica.handle_request(frame_kind, message, commits_are_durable).await {
@@ -189,7 +193,7 @@ impl PeerSession {
         let unknown =
             || io::Error::new(io::ErrorKind::NotFound, format!("group {group} is not on this node"));
         let replica = self.groups.replica(group).ok_or_else(unknown)?;
-        // What is sent to one that stands still would wait in memory, again and again.
+        // Requests to a stalled replica would pile up in memory with every retry.
         if *replica.stalled.borrow() {
             return Err(io::Error::other("this member's disk is full"));
         }
@@ -210,7 +214,7 @@ impl PeerSession {
             tokio::spawn(async move { replica.append(queue, reply).await });
         }
         if let Some(requests) = self.streams.get(&id) {
-            // A stream that has ended with an error drops what the leader had already sent.
+            // If the stream has failed, requests that the leader already sent are dropped.
             let _dropped = requests.send(request).await;
         }
         Ok(())
@@ -249,7 +253,7 @@ impl PeerSession {
     }
 }
 
-/// One snapshot on its way in: its parts are named, those that are lacking come, and it is put in force.
+/// An incoming snapshot transfer: receives the part list, then the missing parts, and installs the snapshot.
 struct SnapshotReceiver {
     replica: Replica,
     inbox: Inbox,
@@ -288,7 +292,7 @@ impl SnapshotReceiver {
                 }
                 Some((kind::STATE_SNAPSHOT_END, _)) => break,
                 Some(_other) => return Err(codec::malformed("a frame that no snapshot has")),
-                // Broken off: what has come stays.
+                // The transfer was aborted; the parts received so far are retained.
                 None => return Ok(()),
             }
         }
@@ -300,7 +304,7 @@ impl SnapshotReceiver {
         Ok(())
     }
 
-    /// Waits for work that may take long, and says meanwhile that it goes on.
+    /// Awaits potentially slow work, sending keepalives until it completes.
     async fn with_keepalive<T>(&self, work: impl Future<Output = T>) -> T {
         let mut work = pin!(work);
         loop {
@@ -312,7 +316,7 @@ impl SnapshotReceiver {
     }
 }
 
-/// What peers may ask of a group.
+/// Handlers for requests from peers.
 impl Replica {
     async fn append(&self, requests: mpsc::Receiver<AppendEntriesRequest<Types>>, reply: Reply) {
         let input = stream::unfold(requests, |mut requests| async move {
@@ -333,20 +337,22 @@ impl Replica {
         }
     }
 
-    /// Notes that a leader was heard, unless this member knows a later one.
+    /// Records contact with a leader, unless this replica has seen a higher vote.
     fn record_leader_contact(&self, result: &StreamAppendResult<Types>) {
         if !matches!(result, Err(StreamAppendError::HigherVote(_))) {
             self.leader_contact.record_leader();
         }
     }
 
-    /// Whether the leader of an idle group has nothing else to say to this member; then it is heard.
+    /// Returns whether this replica is in sync with the leader of an idle group, and if so records the
+    /// heartbeat.
     fn is_in_sync(&self, leader: NodeId, idle: &IdleGroup) -> bool {
         let is_in_sync = !*self.stalled.borrow() && self.log.tail().state().is_in_sync(leader.0, idle);
         is_in_sync && self.is_running() && self.leader_contact.record_idle_leader()
     }
 
-    /// What the library would answer if it knew how lately the leader of an idle group was heard, or answered.
+    /// Returns the rejection that the Raft library would send if it knew how recently an idle group's leader
+    /// sent a heartbeat or received a response.
     fn vote_rejection(&self, request: &VoteRequest<Types>) -> Option<VoteResponse<Types>> {
         let has_leader = self.leader_contact.withholds_vote() || !self.activity.is_awake();
         if !has_leader || request.leadership_transfer {
@@ -364,7 +370,8 @@ impl Replica {
                     return Err(codec::malformed("a heartbeat with entries"));
                 }
                 self.check_leader_log(&request, commits_are_durable)?;
-                // While a node stops, its peers go on for a moment; the library would call that an error.
+                // Peers keep sending briefly while a node shuts down; the Raft library would treat that as an
+                // error.
                 if self.raft.metrics().borrow_watched().running_state.is_err() {
                     return Err(io::Error::other("this member has stopped"));
                 }
@@ -407,7 +414,8 @@ impl Replica {
         }
     }
 
-    /// The library takes what is committed here for the same as its leader's, and compares none of it.
+    /// Checks the leader's log against the locally committed entries. The Raft library assumes that they
+    /// match and does not compare them.
     fn check_leader_log(
         &self,
         request: &AppendEntriesRequest<Types>,
@@ -428,7 +436,7 @@ impl Replica {
         Ok(response.map_err(io::Error::other)?.vote)
     }
 
-    /// The last snapshot that this member made or took in.
+    /// Returns the latest snapshot that this replica created or installed.
     async fn state_snapshot(&self) -> io::Result<Option<Arc<dyn StateSnapshotContent>>> {
         Ok(self.machine_handle.call(Job::StateSnapshot).await?.map(|state_snapshot| state_snapshot.content))
     }

@@ -1,14 +1,14 @@
-//! How long a restart would take to apply the log again, counted in bytes: it says when a snapshot is due.
+//! Tracks how many log bytes a restart would replay, to decide when a snapshot is due.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::Notify;
 
-/// What a restart would have to apply again, in bytes of log since the last snapshot.
+/// The size of the log since the last snapshot, in bytes, which a restart would have to replay.
 #[derive(Default)]
 pub(crate) struct ReplayBacklog {
     bytes: AtomicU64,
     bytes_max: u64,
-    /// Rung when it has become too much.
+    /// Notified when the limit is reached.
     limit_reached: Notify,
 }
 

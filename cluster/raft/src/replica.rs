@@ -1,7 +1,7 @@
-//! This node's part in a group, whatever its machine.
+//! This node's replica of a group, independent of the state machine type.
 //!
-//! What it is asked is boxed: so the replication, which is large, is compiled here and not once more with each crate that has a
-//! machine of its own.
+//! Its futures are boxed, so that the large replication code is compiled here once rather than in every crate
+//! that defines a state machine.
 
 use crate::adapter::Adapter;
 use crate::any_result::AnyResult;
@@ -33,26 +33,26 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// How long a snapshot that is due may wait behind the one before.
+/// The retry interval for a due snapshot that is blocked by the previous one.
 const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// This node's replica of a group.
 #[derive(Clone)]
 pub(crate) struct Replica {
     pub(crate) id: GroupId,
     pub(crate) raft: Raft<Types, Adapter>,
     pub(crate) machine_handle: MachineHandle,
-    /// Whether it stands still, for the disk is full.
+    /// Whether the replica is stalled by a full disk.
     pub(crate) stalled: watch::Receiver<bool>,
     pub(crate) log: GroupLog,
     pub(crate) leader_contact: LeaderContact,
-    /// Who sends heartbeats where this member leads.
+    /// The source of heartbeats while this replica is the leader.
     pub(crate) activity: Activity,
-    /// Why this member has stopped by itself.
+    /// The reason why this replica halted itself.
     halted: Arc<OnceLock<String>>,
 }
 
-/// What a member was asked, under way.
+/// An in-flight request to a replica.
 pub(crate) type ReplicaFuture<'a, T> = BoxFuture<'a, Result<T, GroupError>>;
 
 impl Replica {
@@ -108,13 +108,14 @@ impl Replica {
         })
     }
 
-    /// A leader's library takes nothing in that has not heard from a majority lately, as in an idle group: waits until it has.
+    /// Waits for a recent quorum acknowledgement. The Raft library on a leader accepts no writes without one,
+    /// and an idle group has none.
     async fn wake(&self) {
         if self.activity.is_awake() {
             return;
         }
         if self.activity.wake() {
-            // One that has stopped says so to what it is asked next.
+            // If Raft has stopped, the next request reports that.
             let _stopped = self.raft.trigger().heartbeat().await;
         }
         let (mut metrics, lease) = (self.raft.metrics(), self.leader_contact.lease);
@@ -157,7 +158,7 @@ impl Replica {
     pub(crate) fn read_index(&self) -> ReplicaFuture<'_, u64> {
         Box::pin(async move {
             self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(read_error)?;
-            // What the leader has applied by then is at least as much.
+            // By now the leader's applied index is at least the read index.
             Ok(self.status().applied.map_or(0, |position| position.index))
         })
     }
@@ -169,7 +170,7 @@ impl Replica {
         })
     }
 
-    /// Who leaves goes on as a learner where it is kept.
+    /// Changes the membership. With `retain`, removed voters remain as learners.
     pub(crate) fn change_membership(&self, change_membership: ChangeMembers<u64, Peer>, retain: bool) -> ReplicaFuture<'_, ()> {
         Box::pin(async move {
             self.wake().await;
@@ -180,7 +181,8 @@ impl Replica {
     pub(crate) fn transfer_leadership(&self, to: NodeId) -> ReplicaFuture<'_, ()> {
         Box::pin(async move {
             let status = self.status();
-            // A leader that hands over takes nothing in until another one is elected: where it is asked for itself, that is never.
+            // A leader that is transferring leadership accepts no writes until another is elected. A transfer
+            // to itself would never end.
             if status.is_leader && status.leader == Some(to) {
                 return Ok(());
             }
@@ -233,7 +235,8 @@ impl Replica {
         Box::pin(async move { tokio::time::timeout(timeout, waiting).await.map_err(|_| timeout_error)? })
     }
 
-    /// Stops where going on would cut off what is committed: a leader says what its log has at some places, and how far it commits.
+    /// Halts the replica if following this leader would truncate committed entries, based on the log
+    /// positions and commit index that the leader reports.
     pub(crate) fn verify_leader_log(
         &self,
         vote: &Vote,
@@ -258,13 +261,14 @@ impl Replica {
 
     pub(crate) fn stop(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
-            // A task that panicked has stopped as well.
+            // A task that panicked has also stopped.
             let _stopped = self.raft.shutdown().await;
         })
     }
 }
 
-/// On every member: asks for a new snapshot once the log since the last one has grown long, until the group stops.
+/// Triggers a snapshot whenever the log since the last one has grown long. Runs on every replica until the
+/// group stops.
 async fn snapshot_loop(Replica { id, raft, .. }: Replica, replay: Arc<ReplayBacklog>, inbox: Inbox) {
     let mut server = raft.server_metrics();
     loop {
@@ -275,8 +279,8 @@ async fn snapshot_loop(Replica { id, raft, .. }: Replica, replay: Arc<ReplayBack
                 Err(_stopped) => return,
             }
         }
-        // One is made at a time: while it is, nobody heeds this, and the next one begins behind it. That it was made shows in the
-        // replay of the next start; that it failed, in the group's state.
+        // Snapshots are built one at a time, and triggers during a build are ignored, so retry until the next
+        // one starts. Success shows in the replay at the next start, and failure in the group's status.
         while replay.is_over_limit() {
             let _triggered = raft.trigger().snapshot().await;
             if matches!(tokio::time::timeout(SNAPSHOT_RETRY_INTERVAL, server.changed()).await, Ok(Err(_stopped)))
@@ -284,7 +288,8 @@ async fn snapshot_loop(Replica { id, raft, .. }: Replica, replay: Arc<ReplayBack
                 return;
             }
         }
-        // Who makes snapshots of his own needs nothing that is left of others'; what stays goes with the next one.
+        // A replica that builds its own snapshots needs no leftover received parts. Any that remain are
+        // removed with the next snapshot.
         let _result = inbox.clear(id).await;
     }
 }
@@ -297,22 +302,25 @@ fn config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
         election_timeout_min: timing.election_ms_min,
         election_timeout_max: timing.election_ms_max,
         install_snapshot_timeout: 120_000,
-        // Number caps only: the log caps what it hands out in bytes.
+        // These only limit the entry count. The log limits the bytes that it returns.
         max_payload_entries: 256,
         max_append_entries: Some(256),
-        // Snapshots are made by bytes of log, and sent to followers whose entries are gone, not to slow ones.
+        // Snapshots are triggered by log bytes, and are sent to followers whose entries are purged, not to
+        // slow ones.
         replication_lag_threshold: u64::MAX / 4,
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: context.retained_entries,
         purge_batch_size: 1,
         enable_pre_vote: Some(true),
-        // The clock does it: the library knows of no answers to an idle group's heartbeats, and would be quiet when it wakes.
+        // The heartbeat clock handles this. The library does not see the responses to an idle group's
+        // heartbeats, and would pause on waking.
         quorum_loss_probe_interval: None,
-        // A leader that starts again stands for election like everybody else. Entries are sent before the leader's own
-        // disk has them: what it lost with its power, followers may hold, and in the same term it would write other
-        // entries under the same numbers.
+        // A restarted leader must win an election like any other replica. Entries are sent before they are
+        // durable on the leader, so followers may hold entries that it lost in a power failure. In the same
+        // term it would write different entries at those indexes.
         enable_leader_restore: Some(false),
-        // A follower that has lost what it had acknowledged gets it again. The library would wait for ever for it to come back.
+        // Resend entries to a follower that lost data it had acknowledged. Otherwise the library would wait
+        // for it forever.
         allow_log_reversion: Some(true),
         ..Config::default()
     };
@@ -323,7 +331,7 @@ fn config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
 
 fn status(metrics: &RaftMetrics<Types>) -> GroupStatus {
     let last = metrics.last_log_index;
-    // The library counts the leader among those that it sends to.
+    // The library includes the leader among its replication targets.
     let own_id = metrics.id;
     let others = metrics.replication.iter().flatten().filter(move |(node, _)| **node != own_id);
     let lag = others.clone().map(|(node, matching)| {

@@ -1,7 +1,7 @@
-//! What a group replicates: a machine that is a pure function of its log, on a thread of its own.
+//! The replicated state machine, which is a pure function of its log and runs on a dedicated thread.
 //!
-//! The machine never waits for the network or for consensus, and nobody waits for the machine with a lock in his
-//! hand: work comes to its thread over a bounded queue, in log order, and reads take their turn in the same queue.
+//! The state machine never waits for the network or for consensus, and no caller holds a lock while waiting
+//! for it. Jobs reach its thread in log order through a bounded queue, and reads use the same queue.
 
 use crate::any_result::AnyResult;
 use crate::codec::BytesWriter;
@@ -20,32 +20,32 @@ use std::time::{Duration, Instant};
 use tokio::sync::mpsc::error::TryRecvError;
 use tokio::sync::{mpsc, oneshot};
 
-/// Jobs that may wait for the machine.
+/// The capacity of the state machine's job queue.
 const JOBS_MAX: usize = 256;
-/// How long a machine without jobs rests while its checkpoint waits for the disk.
+/// How long an idle state machine sleeps while its checkpoint waits for the disk.
 const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_micros(200);
 
-/// Whether anybody hears the answer: on followers, and when a log is replayed, nobody does.
+/// Whether the response has a recipient. It has none on followers or during log replay.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Recipient {
-    /// A client waits on this node.
+    /// A client is waiting on this node.
     Client,
-    /// The answer would be thrown away.
+    /// The response would be discarded.
     Discard,
 }
 
-/// Up to where a snapshot holds the log, and who belonged to the group then.
+/// The last log position that a snapshot covers, and the group's membership at that position.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct SnapshotMark {
-    /// The last entry applied; none before the first.
+    /// The last applied entry, or `None` before the first.
     pub position: Option<LogPosition>,
-    /// The group's membership; only the replication reads it.
+    /// The group's encoded membership, which only the replication layer reads.
     pub membership: Bytes,
 }
 
 impl SnapshotMark {
-    /// What a group begins with that takes over a state from elsewhere: these voters, and a log in which nothing but their
-    /// founding lies behind the state.
+    /// Returns the initial metadata of a group seeded with existing state: the given voters, and a log in
+    /// which only the bootstrap entry precedes that state.
     pub fn bootstrap(members: &Members) -> io::Result<Self> {
         let position = LogPosition { term: 0, index: 0 };
         let nodes: BTreeMap<u64, Peer> = members.iter().map(|(node, peer)| (node.0, peer.clone())).collect();
@@ -59,15 +59,15 @@ impl SnapshotMark {
     }
 }
 
-/// The bytes of a snapshot, read piece by piece, from any thread.
+/// The bytes of a snapshot, readable in chunks from any thread.
 pub trait StateSnapshotContent: Send + Sync + 'static {
-    /// What it consists of, in order, from its first byte to its last.
+    /// Returns the snapshot's parts in order, covering all of its bytes.
     fn parts(&self) -> io::Result<Vec<SnapshotPart>>;
-    /// All of it, in bytes.
+    /// Returns the total size in bytes.
     fn size(&self) -> io::Result<u64> {
         Ok(self.parts()?.iter().map(|part| part.bytes).sum())
     }
-    /// Fills the buffer from `offset` on.
+    /// Fills the buffer with the bytes starting at `offset`.
     fn read(&self, offset: u64, buffer: &mut [u8]) -> io::Result<()>;
 }
 
@@ -83,67 +83,70 @@ impl StateSnapshotContent for Bytes {
     }
 }
 
-/// The whole state of a machine at one place of its log.
+/// The complete state of a state machine at one log position.
 #[derive(Clone)]
 pub struct StateSnapshot {
-    /// Which place.
+    /// The log position and membership.
     pub meta: SnapshotMark,
-    /// The state.
+    /// The serialised state.
     pub content: Arc<dyn StateSnapshotContent>,
 }
 
-/// How far a checkpoint is.
+/// The progress of a checkpoint.
 pub enum Checkpoint {
-    /// It is durable.
+    /// The checkpoint is complete and durable.
     Complete(StateSnapshot),
-    /// The next moment's work waits.
+    /// The next step is ready to run.
     InProgress,
-    /// It waits for others.
+    /// The checkpoint is waiting for background work.
     Waiting,
 }
 
-/// See the module.
+/// A deterministic state machine that a group replicates.
 pub trait StateMachine: Any + Send {
-    /// What the durable snapshot held that this machine was opened from. The log is replayed from there.
+    /// Returns the metadata of the durable snapshot that this state machine was opened from. Log replay
+    /// starts there.
     fn meta(&self) -> SnapshotMark;
-    /// Applies one entry batch. The same entry batches in the same order give the same state and the same answers on every
-    /// node. A fault is a broken disk, never an answer: it stops the node.
+    /// Applies one entry batch. The same batches in the same order produce the same state and responses on
+    /// every node. An error means a disk failure, never a response, and stops the node.
     fn apply(
         &mut self,
         position: LogPosition,
         entry_batch: &EntryBatch,
         recipient: Recipient,
     ) -> io::Result<MachineResponse>;
-    /// Work that entries have caused beyond their length since this was asked last, as bytes of ordinary ones: a restart would do it again.
+    /// Returns the work that entries caused beyond their length since the last call, in equivalent bytes of
+    /// ordinary entries. A restart would repeat that work.
     fn take_extra_bytes(&mut self) -> u64 {
         0
     }
-    /// Whether it can be looked at. After a fault of a disk it can; not where applying was broken off half-way.
+    /// Returns whether the state is safe to read. It is after a disk error, but not after an apply was
+    /// interrupted halfway.
     fn is_consistent(&self) -> bool {
         true
     }
-    /// Makes the present state durable, with its mark, and gives it out for a follower that needs it. The log up
-    /// to the mark may be thrown away afterwards. What takes its time is only begun here, and [gone on](Self::go_on)
-    /// with; there is no other checkpoint before this one is whole.
+    /// Makes the current state durable together with its metadata, and returns it for followers that need it.
+    /// The log up to that position may then be purged. Slow work is only started here and
+    /// [continued](Self::step_checkpoint) later. No other checkpoint starts before this one completes.
     fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<Checkpoint>;
-    /// Goes on with the checkpoint under way, for a moment at a time: called between jobs.
+    /// Runs one short step of the checkpoint in progress. Called between jobs.
     fn step_checkpoint(&mut self) -> io::Result<Checkpoint> {
         Err(io::Error::other("no checkpoint is under way"))
     }
-    /// The last durable snapshot, if there is one.
+    /// Returns the last durable snapshot, if there is one.
     fn state_snapshot(&mut self) -> io::Result<Option<StateSnapshot>>;
-    /// Takes the place of all state, durably.
+    /// Durably replaces the entire state with a snapshot.
     fn install(&mut self, state_snapshot: StateSnapshot) -> io::Result<()>;
 }
 
-/// A look into a machine. Of which kind the machine is, and what is found, only its asker knows: so the way there and back is
-/// compiled once for all looks.
+/// A type-erased read of a state machine. Only the caller knows the machine and result types, so the request
+/// path is compiled once for all reads.
 pub(crate) struct ReadQuery(ReadFn);
 
 type ReadFn = Box<dyn FnOnce(&mut dyn StateMachine) -> AnyResult + Send>;
 
 impl ReadQuery {
-    /// It must be the machine that the worker was started with.
+    /// `M` must be the state machine type that the worker was started with.
     pub(crate) fn new<M: StateMachine, T: Send + 'static>(
         query: impl FnOnce(&mut M) -> T + Send + 'static,
     ) -> Self {
@@ -154,15 +157,15 @@ impl ReadQuery {
     }
 }
 
-/// Work for the machine's worker.
+/// A job for the state machine's worker.
 pub(crate) enum Job {
-    /// One entry, in order.
+    /// Applies one entry, in log order.
     Apply {
         position: LogPosition,
         entry_batch: EntryBatch,
         responder: Option<ApplyResponder<Types>>,
     },
-    /// All earlier work is done, or the first fault.
+    /// Completes once all earlier jobs are done, or returns the first error.
     Barrier(oneshot::Sender<io::Result<()>>),
     Checkpoint(SnapshotMark, oneshot::Sender<io::Result<StateSnapshot>>),
     StateSnapshot(oneshot::Sender<io::Result<Option<StateSnapshot>>>),
@@ -170,8 +173,8 @@ pub(crate) enum Job {
     Read(ReadQuery, oneshot::Sender<AnyResult>),
 }
 
-/// The way to the machine's worker. It knows nothing of which machine that is, and so neither does the replication, which
-/// is compiled once for all of them.
+/// A handle to the state machine's worker. It erases the machine's type, so the replication layer is compiled
+/// once for all state machines.
 #[derive(Clone)]
 pub(crate) struct MachineHandle(mpsc::Sender<Job>);
 
@@ -180,7 +183,7 @@ fn stopped() -> io::Error {
 }
 
 impl MachineHandle {
-    /// Starts the worker; it ends when the last desk is gone.
+    /// Starts the worker, which exits when the last handle is dropped.
     pub(crate) fn start(
         executor: &Executor,
         name: &str,
@@ -197,7 +200,7 @@ impl MachineHandle {
         self.0.send(job).await.map_err(|_| stopped())
     }
 
-    /// Sends a job that answers, and waits for the answer.
+    /// Sends a job and waits for its result.
     pub(crate) async fn call<T>(
         &self,
         job: impl FnOnce(oneshot::Sender<io::Result<T>>) -> Job,
@@ -207,7 +210,7 @@ impl MachineHandle {
         receiver.await.map_err(|_| stopped())?
     }
 
-    /// Looks into the machine, after all work that was queued before.
+    /// Reads the state machine after all previously queued jobs.
     pub(crate) async fn read(&self, query: ReadQuery) -> io::Result<AnyResult> {
         let (sender, receiver) = oneshot::channel();
         self.send(Job::Read(query, sender)).await?;
@@ -215,7 +218,7 @@ impl MachineHandle {
     }
 }
 
-/// Remembers the first fault.
+/// Records the first error.
 fn record_error<T>(fault: &mut Option<String>, result: &io::Result<T>) {
     if let Err(error) = result {
         fault.get_or_insert_with(|| error.to_string());
@@ -247,13 +250,14 @@ async fn run_worker(executor: Executor, mut worker: Worker, mut queue: mpsc::Rec
     }
 }
 
-/// What the worker has.
+/// The state owned by the worker.
 struct Worker {
     machine: Box<dyn StateMachine>,
     replay: Arc<ReplayBacklog>,
-    /// The first fault. After it the state is not what the log says; nothing more is applied or answered.
+    /// The first error. After it the state no longer matches the log, so nothing more is applied or
+    /// acknowledged.
     error: Option<String>,
-    /// Who waits for the checkpoint under way.
+    /// The waiter for the checkpoint in progress.
     pending_checkpoint: Option<oneshot::Sender<io::Result<StateSnapshot>>>,
 }
 
@@ -287,13 +291,14 @@ impl Worker {
             Job::Install(state_snapshot, done) => {
                 let installed = self.health().and_then(|()| self.machine.install(state_snapshot.clone()));
                 record_error(&mut self.error, &installed);
-                // What was under way is of a state that is gone.
+                // The checkpoint in progress belongs to the state that was just replaced.
                 if let Some(waiter) = self.pending_checkpoint.take() {
                     drop(waiter.send(self.health().map(|()| state_snapshot)));
                 }
                 drop(done.send(installed));
             }
-            // Who asks a broken one hears that its worker has stopped.
+            // A read of an inconsistent state machine is dropped, so the caller sees that the worker has
+            // stopped.
             Job::Read(..) if !self.machine.is_consistent() => {}
             Job::Read(query, done) => drop(done.send((query.0)(&mut *self.machine))),
         }
@@ -318,7 +323,7 @@ impl Worker {
         }
     }
 
-    /// A moment's work on the checkpoint under way.
+    /// Runs one step of the checkpoint in progress.
     fn step_checkpoint(&mut self) -> StepOutcome {
         if self.pending_checkpoint.is_none() {
             return StepOutcome::Done;
@@ -335,8 +340,8 @@ impl Worker {
             Ok(Checkpoint::Complete(state_snapshot)) => Ok(state_snapshot),
             Err(error) => Err(error),
         };
-        // A machine hands each change to one checkpoint: after this one failed, a later one would lack what it was
-        // handed. Only a restart, from the checkpoint before and the log, has it all.
+        // A state machine passes each change to only one checkpoint, so after a failure a later checkpoint
+        // would miss those changes. Only a restart from the previous checkpoint and the log recovers them.
         record_error(&mut self.error, &state_snapshot);
         if let Some(done) = self.pending_checkpoint.take() {
             drop(done.send(state_snapshot));
@@ -349,7 +354,7 @@ mod tests {
     use super::*;
     use crate::any_result::downcast_result;
 
-    /// Its first checkpoint meets a full disk.
+    /// A state machine whose first checkpoint fails on a full disk.
     #[derive(Default)]
     struct FailingMachine {
         checkpoints: u64,

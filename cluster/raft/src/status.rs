@@ -1,57 +1,57 @@
-//! How a group stands, and why it did not do what was asked.
+//! A group's status and error types.
 
 use crate::types::{LogPosition, Peer};
 use fen_net::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use thiserror::Error;
 
-/// Why a group did not do what was asked. Whether a proposal was applied is not known after [`GroupFault::Lost`]:
-/// the same entry batch may be proposed again only if its commands bear ids.
+/// The reason a group operation failed. After [`GroupError::LeadershipLost`] it is unknown whether the
+/// proposal was applied, so an entry batch may be proposed again only if its commands carry ids.
 #[derive(Clone, Debug, Error)]
 pub enum GroupError {
-    /// Another node leads, or none does at the moment.
+    /// Another node is the leader, or there is currently no leader.
     #[error("{} leads", leader.as_ref().map_or("nobody".to_owned(), |(node, _)| node.to_string()))]
     NotLeader {
-        /// Which node, and where peers reach it.
+        /// The leader's id and peer address, if known.
         leader: Option<(NodeId, Peer)>,
     },
-    /// Leadership changed while the proposal was under way.
+    /// Leadership changed while the proposal was in flight.
     #[error("leadership was lost while the proposal was under way")]
     LeadershipLost,
-    /// A majority cannot be reached.
+    /// A quorum is unreachable.
     #[error("no majority: {0}")]
     NoQuorum(String),
-    /// The request itself is impossible.
+    /// The request is invalid.
     #[error("{0}")]
     Rejected(String),
-    /// The group has stopped on this node: its log or its machine is broken.
+    /// The group has stopped on this node because its log or state machine failed.
     #[error("stopped: {0}")]
     Stopped(String),
 }
 
-/// How a group stands, seen from this node.
+/// A group's status as seen from this node.
 #[derive(Clone, Debug)]
 pub struct GroupStatus {
-    /// Who leads, as far as this node knows.
+    /// The leader, as far as this node knows.
     pub leader: Option<NodeId>,
-    /// Why the group has stopped on this node, if it has: its log or its machine is broken.
+    /// The log or state machine failure that stopped the group on this node, if any.
     pub stopped: Option<String>,
-    /// The term.
+    /// The current term.
     pub term: u64,
-    /// Whether this node leads.
+    /// Whether this node is the leader.
     pub is_leader: bool,
-    /// The last entry in this node's log.
+    /// The index of the last entry in this node's log.
     pub last_index: Option<u64>,
     /// The last entry that this node has applied.
     pub applied: Option<LogPosition>,
-    /// The last entry that this node's log has freed: a member that lacks it gets a snapshot.
+    /// The last entry purged from this node's log. A replica that is missing it is sent a snapshot.
     pub purged: Option<LogPosition>,
     /// Voters.
     pub voters: BTreeSet<NodeId>,
     /// Learners.
     pub learners: BTreeSet<NodeId>,
-    /// On the leader: how many entries each other member still lacks.
+    /// On the leader: the number of entries by which each other replica lags.
     pub lag: BTreeMap<NodeId, u64>,
-    /// On the leader: who has not taken a single entry from it yet.
+    /// On the leader: the replicas that have not yet acknowledged any entry from it.
     pub unacknowledged: BTreeSet<NodeId>,
 }

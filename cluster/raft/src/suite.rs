@@ -1,4 +1,5 @@
-//! The replication library's own tests for logs and machines, run against ours on a disk in memory.
+//! Runs the Raft library's storage test suite against our log and state machine adapter, on an in-memory
+//! disk.
 
 use crate::adapter::Adapter;
 use crate::executor::Executor;
@@ -15,7 +16,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Remembers nothing but its last snapshot.
+/// A state machine that stores only its last snapshot.
 #[derive(Default)]
 struct NullMachine(Option<StateSnapshot>);
 
@@ -49,7 +50,7 @@ struct FreshStoreBuilder;
 
 impl StoreBuilder<Types, GroupLog, Adapter, LogWriter> for FreshStoreBuilder {
     async fn build(&self) -> Result<(LogWriter, GroupLog, Adapter), StorageError<Types>> {
-        // A cache of one byte: whatever is durable is read back from the disk.
+        // A one-byte cache forces all durable entries to be read back from disk.
         let options = WalOptions { segment_bytes: 2 << 20, staging_bytes: 1 << 20, ..WalOptions::new(1) };
         let log_writer =
             LogWriter::open(&Executor::Threads, Arc::new(MemoryDisk::new()), Path::new("wal"), &options, 1)

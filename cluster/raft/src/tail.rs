@@ -1,12 +1,12 @@
-//! One group's log as it is known in memory: where each entry lies, and the youngest entries themselves.
+//! The in-memory view of one group's log: the location of each entry, and a cache of the most recent entries.
 //!
-//! Replication to each follower and the machine all read the same youngest entries a moment after they were
-//! appended. They share the bytes that came in from the client or the leader; the write-ahead log is read only for
-//! what has left the cache. The cache keeps to a budget of bytes, and never drops an entry that is not durable
-//! yet: it is nowhere else.
+//! Replication to each follower and the state machine all read the same entries shortly after they are
+//! appended. They share the bytes received from the client or the leader; the write-ahead log is read only
+//! for entries evicted from the cache. The cache has a byte budget, but never evicts an entry that is not yet
+//! durable, because it holds the only copy.
 //!
-//! **Invariants.** Entries are consecutive: from the one after the purged to the last, without a hole. An entry
-//! without a position is in the cache.
+//! **Invariants.** Entries are consecutive, from the one after the last purged entry to the last, with no
+//! gaps. An entry without a position is in the cache.
 
 use crate::codec;
 use crate::peer_logs::PeerLogs;
@@ -18,7 +18,7 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// One entry.
+/// The in-memory record of one log entry.
 #[derive(Clone)]
 struct TailEntry {
     term: u64,
@@ -29,19 +29,19 @@ struct TailEntry {
     position: Option<Position>,
 }
 
-/// What is needed to make an entry again.
+/// The data needed to reconstruct an entry.
 pub(crate) enum EntryContent {
-    /// Still in the cache.
+    /// The entry is still cached.
     Cached { log_position: LogPosition, kind: u16, timestamp: u64, body: Bytes },
-    /// To be read from the write-ahead log.
+    /// The entry must be read from the write-ahead log.
     OnDisk { log_position: LogPosition, position: Position },
 }
 
-/// See the module.
+/// The in-memory state of a group's log. See the module documentation.
 #[derive(Default)]
 pub(crate) struct TailState {
     purged: Option<LogPosition>,
-    /// The index of the first record. A log without records may begin anywhere after what was purged.
+    /// The index of the first record. An empty log may start anywhere after the last purged entry.
     first: u64,
     records: VecDeque<TailEntry>,
     /// Records before this one are not cached.
@@ -50,22 +50,22 @@ pub(crate) struct TailState {
     vote: Option<Vote>,
     committed: Option<LogPosition>,
     retention: Option<Retention>,
-    /// What is known of the other members' logs.
+    /// The known state of the other replicas' logs.
     pub(crate) peers: PeerLogs,
-    /// Of what was purged, here or by a leader whose snapshot was taken in.
+    /// Term starts of the entries purged here, or by a leader whose snapshot was installed.
     pub(crate) purged_terms: TermStarts,
 }
 
-/// Entries that somebody else still needs when the group does not any more.
+/// Entries retained for another consumer after the group no longer needs them.
 #[derive(Clone, Copy)]
 struct Retention {
-    /// They are needed from this one on.
+    /// The first index that the consumer still needs.
     from: u64,
-    /// And kept up to so many bytes.
+    /// Maximum number of bytes to retain.
     bytes_max: u64,
 }
 
-/// What an entry costs beside its bytes, in memory and when the log is read at a start.
+/// Per-entry overhead on top of its payload, in memory and when the log is read at startup.
 const ENTRY_OVERHEAD_BYTES: u64 = 4 << 10;
 
 impl TailState {
@@ -77,7 +77,7 @@ impl TailState {
         (slot < self.records.len()).then_some(slot)
     }
 
-    /// Recovery: an entry was found in the write-ahead log.
+    /// Adds an entry found in the write-ahead log during recovery.
     pub(crate) fn recover_entry(&mut self, log_position: LogPosition, position: Position) -> io::Result<()> {
         if self.purged.is_some_and(|purged| log_position.index <= purged.index) {
             return Ok(());
@@ -104,7 +104,7 @@ impl TailState {
         Ok(())
     }
 
-    /// Entries from `from` on are void.
+    /// Discards the entries from `from` on.
     pub(crate) fn truncate(&mut self, from: u64) {
         while self.next_index() > from {
             let Some(record) = self.records.pop_back() else { break };
@@ -115,7 +115,7 @@ impl TailState {
         self.first_cached = self.first_cached.min(self.records.len());
     }
 
-    /// Entries up to and with `up_to` are no longer needed.
+    /// Purges the entries up to and including `up_to`.
     pub(crate) fn purge(&mut self, up_to: LogPosition) {
         self.purged_terms = self.term_starts(up_to);
         while self.first <= up_to.index {
@@ -130,11 +130,11 @@ impl TailState {
         self.purged = self.purged.max(Some(up_to));
     }
 
-    /// Where terms began up to a committed entry.
+    /// Returns the term starts up to a committed entry.
     pub(crate) fn term_starts(&self, committed: LogPosition) -> TermStarts {
         let mut starts = self.purged_terms.clone();
         starts.record(committed);
-        // Where a snapshot has taken the log's place, what is here may never have been committed.
+        // If a snapshot has replaced the log, the entries here may never have been committed.
         let mut last = self.slot(committed.index).filter(|_| self.contains(committed));
         while let Some(slot) = last {
             let term = self.records[slot].term;
@@ -145,26 +145,28 @@ impl TailState {
         starts
     }
 
-    /// From now on entries are kept for somebody else, up to so many bytes; none is known to be needed no more.
+    /// Starts retaining up to `bytes_max` bytes of entries for another consumer. Initially all entries count
+    /// as needed.
     pub(crate) fn enable_retention(&mut self, bytes_max: u64) {
         self.retention = Some(Retention { from: 0, bytes_max });
     }
 
-    /// Nobody else needs the entries up to here.
+    /// Records that the other consumer no longer needs the entries up to and including `through`.
     pub(crate) fn release_through(&mut self, through: u64) {
         if let Some(retention) = &mut self.retention {
             retention.from = retention.from.max(through.saturating_add(1));
         }
     }
 
-    /// Up to where entries may go of those that the group does not need any more; `None` where that is nowhere.
+    /// Returns how far the log can be purged when the group no longer needs the entries up to `up_to`, or
+    /// `None` if nothing can be purged.
     pub(crate) fn purgeable(&self, up_to: LogPosition) -> Option<LogPosition> {
         let Some(retention) = self.retention else { return Some(up_to) };
         let position_at = |slot: usize| {
             let index = self.first + slot as u64;
             LogPosition { term: self.records[slot].term, index }
         };
-        // Where a snapshot has taken the log's place, what is here may never have been committed.
+        // If a snapshot has replaced the log, the entries here may never have been committed.
         let last = self.slot(up_to.index).filter(|slot| position_at(*slot) == up_to);
         let Some(last) = last else { return Some(up_to) };
         let mut bytes = 0;
@@ -172,7 +174,7 @@ impl TailState {
             bytes += ENTRY_OVERHEAD_BYTES + record.position.map_or(0, |position| u64::from(position.length));
             bytes <= retention.bytes_max
         });
-        // The first slot that is kept: where somebody needs it, and where there is room for it.
+        // The first retained slot must be both needed by the consumer and within the byte budget.
         let fits = last + 1 - retained.count();
         let needed = match self.slot(retention.from) {
             Some(slot) => slot.min(last + 1),
@@ -182,50 +184,53 @@ impl TailState {
         fits.max(needed).checked_sub(1).map(position_at)
     }
 
-    /// The term of what was purged last.
+    /// Returns the term of the last purged entry.
     pub(crate) fn purged_term(&self) -> Option<u64> {
         self.purged.map(|purged| purged.term)
     }
     pub(crate) fn set_vote(&mut self, vote: Vote) {
         self.vote = Some(vote);
     }
-    /// The latest term in which this node has voted.
+    /// Returns the latest term in which this node has voted.
     pub(crate) fn vote_term(&self) -> u64 {
         self.vote.map_or(0, |vote| vote.leader_id.term)
     }
-    /// The first committed entry that a leader lacks, by what it says of its log. Who leads has all that is committed: one that does
-    /// not runs on an older copy of its disk, or was elected by one that did.
+    /// Returns the first committed entry that a leader is missing, based on what it reports about its log. A
+    /// leader always has every committed entry; one that does not is running on a stale copy of its disk, or
+    /// was elected by a node that was.
     pub(crate) fn first_missing_on_leader(
         &self,
         leader: LeaderId,
         leader_commit: Option<LogPosition>,
         log: impl IntoIterator<Item = LogPosition>,
     ) -> Option<LogPosition> {
-        // A leader of before has been left behind, and says nothing about the present one.
+        // A leader of an earlier term is obsolete and implies nothing about the current one.
         let committed = self.committed.filter(|_| leader.term >= self.vote_term())?;
         let is_later = |log_position: &LogPosition| log_position.term > committed.term && log_position.index <= committed.index;
         let conflicts = |log_position: &LogPosition| {
             log_position.index <= committed.index && self.slot(log_position.index).is_some() && !self.contains(*log_position)
         };
-        // Elected by those who had forgotten that term: its entries are others under the same numbers.
+        // The leader was elected by nodes that had forgotten this term, so it has different entries at the
+        // same indexes.
         let is_second_leader = committed.term == leader.term
             && self.vote.is_some_and(|vote| vote.leader_id.term == leader.term && vote.leader_id != leader);
         let conflict = log.into_iter().find(|log_position| is_later(log_position) || conflicts(log_position));
         conflict.or((is_second_leader || leader_commit.as_ref().is_some_and(is_later)).then_some(committed))
     }
-    /// Whether there is nothing to hear from this leader of an idle group but that it lives.
+    /// Returns whether this log is in sync with the leader of an idle group, so that a heartbeat carries no
+    /// new information.
     pub(crate) fn is_in_sync(&self, leader: u64, idle: &IdleGroup) -> bool {
         let vote = Vote { leader_id: LeaderId { term: idle.term, voted_for: leader }, committed: true };
         let last = self.records.back().map(|last| LogPosition { term: last.term, index: self.next_index() - 1 });
-        // What a snapshot has taken the place of is committed, said or not.
+        // Entries replaced by a snapshot are committed, whether or not that was announced.
         let committed = self.committed.max(self.purged);
         self.vote == Some(vote) && last.or(self.purged) == Some(idle.end) && committed == Some(idle.end)
     }
-    /// Whether this very entry is there.
+    /// Returns whether the log has an entry with exactly this term and index.
     pub(crate) fn contains(&self, log_position: LogPosition) -> bool {
         self.slot(log_position.index).is_some_and(|slot| self.records[slot].term == log_position.term)
     }
-    /// How far the group is committed has been said, by itself or by its leader.
+    /// Records the group's commit position, as determined locally or reported by the leader.
     pub(crate) fn record_commit(&mut self, at: LogPosition) {
         self.set_committed(Some(at));
         let term = self.vote_term();
@@ -238,7 +243,7 @@ impl TailState {
     }
 }
 
-/// [`TailState`], shared between the log, its readers and the thread that writes.
+/// A [`TailState`] shared between the log, its readers and the writer thread.
 pub(crate) struct Tail {
     state: Mutex<TailState>,
     cache_bytes_max: usize,
@@ -249,12 +254,13 @@ impl Tail {
         Self { state: Mutex::new(state), cache_bytes_max }
     }
 
-    /// The state; a holder that panicked cannot have left it half-changed in a way that matters more than stopping.
+    /// Locks the state. Poisoning is ignored: a partial update by a panicking thread matters less than the
+    /// shutdown that the panic causes.
     pub(crate) fn state(&self) -> MutexGuard<'_, TailState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Adds entries; they can be read from now on.
+    /// Appends entries, which are readable immediately.
     pub(crate) fn append(&self, entries: &[RaftEntry]) {
         let mut state = self.state();
         for entry in entries {
@@ -275,11 +281,11 @@ impl Tail {
         }
     }
 
-    /// These entries are durable now; what exceeds the budget leaves the cache, oldest first.
+    /// Marks entries as durable and evicts those over the cache budget, oldest first.
     pub(crate) fn mark_durable(&self, durable: &[(LogPosition, Position)]) {
         let mut state = self.state();
         for (log_position, position) in durable {
-            // An entry that was truncated while it was being written is nobody's any more.
+            // Ignore an entry that was truncated while it was being written.
             if let Some(slot) = state.slot(log_position.index).filter(|slot| state.records[*slot].term == log_position.term)
             {
                 state.records[slot].position = Some(*position);
@@ -298,7 +304,7 @@ impl Tail {
         }
     }
 
-    /// The last entry up to a committed one that is on this node's disk.
+    /// Returns the last entry at or before `committed` that is on this node's disk.
     pub(crate) fn durable(&self, committed: LogPosition) -> Option<LogPosition> {
         let state = self.state();
         let Some(last) = state.slot(committed.index) else { return Some(committed) };
@@ -308,7 +314,8 @@ impl Tail {
         (0..=last).rev().find(is_on_disk).map(position_at).or(state.purged)
     }
 
-    /// The entries from `start` to before `end` that are there, up to about `bytes_max` bytes but at least one.
+    /// Returns the available entries in `start..end`, limited to about `bytes_max` bytes but at least one
+    /// entry.
     pub(crate) fn contents(&self, start: u64, end: u64, bytes_max: usize) -> Vec<EntryContent> {
         let state = self.state();
         let (mut contents, mut bytes) = (Vec::new(), 0);
@@ -332,7 +339,7 @@ impl Tail {
         contents
     }
 
-    /// What was purged last, and the last entry.
+    /// Returns the last purged entry and the last entry.
     pub(crate) fn bounds(&self) -> (Option<LogPosition>, Option<LogPosition>) {
         let state = self.state();
         let last = state.records.back().map(|record| LogPosition { term: record.term, index: state.next_index() - 1 });
@@ -346,7 +353,7 @@ impl Tail {
         self.state().committed
     }
 
-    /// The oldest file of the write-ahead log that still holds something of this group.
+    /// Returns the oldest write-ahead log segment that still holds data of this group.
     pub(crate) fn oldest_segment(&self) -> Option<SegmentNumber> {
         self.state().records.front().and_then(|record| record.position).map(|position| position.segment)
     }
@@ -357,7 +364,7 @@ mod tests {
     use super::*;
     use crate::types::GroupId;
 
-    /// Entries 10 to 19 of term 1, a kilobyte each.
+    /// Returns a log with entries 10 to 19 of term 1, 1 KiB each.
     fn state() -> TailState {
         let mut state = TailState::default();
         for index in 10..20 {
@@ -474,7 +481,7 @@ mod tests {
         }
         state.enable_retention(10 << 10);
         assert_eq!(state.purgeable(at(15)), Some(at(13)), "two of them have room");
-        // A snapshot of another log, or of a later place, takes the place of all.
+        // A snapshot of a different log, or at a later position, replaces all entries.
         for state_snapshot in [LogPosition { term: 2, index: 15 }, at(30)] {
             assert_eq!(state.purgeable(state_snapshot), Some(state_snapshot));
         }

@@ -1,24 +1,25 @@
-//! Where terms began among the committed entries that a log has freed.
+//! The first index of each term among the committed entries that a log has purged.
 //!
-//! A leader that lacks what a member has committed has an entry of a later term in its place. Once both have freed their entries, a
-//! snapshot would take the place of the member's books without anybody noticing: so these places are sent before it.
+//! A leader that is missing an entry committed by a replica has an entry of a later term at that index. Once
+//! both have purged their entries, a snapshot would silently overwrite the replica's ledger, so these
+//! positions are sent before the snapshot.
 //!
-//! **Limit.** The latest [`TERMS_MAX`] terms are remembered.
+//! **Limit.** Only the latest [`TERMS_MAX`] terms are retained.
 
 use crate::codec::{BytesReader, BytesWriter};
 use crate::types::LogPosition;
 use std::collections::BTreeMap;
 use std::io;
 
-/// They share one mark of the log with the vote.
+/// Maximum number of terms, which must fit in one log marker together with the vote.
 const TERMS_MAX: usize = 200;
 
-/// For each term the earliest committed entry that is known of it.
+/// The earliest known committed index of each term.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct TermStarts(BTreeMap<u64, u64>);
 
 impl TermStarts {
-    /// This entry is committed.
+    /// Records a committed entry.
     pub(crate) fn record(&mut self, position: LogPosition) {
         let index = self.0.entry(position.term).or_insert(position.index);
         *index = position.index.min(*index);
@@ -27,12 +28,12 @@ impl TermStarts {
         }
     }
 
-    /// The oldest first.
+    /// Returns the term starts, oldest first.
     pub(crate) fn positions(&self) -> impl Iterator<Item = LogPosition> {
         self.0.iter().map(|(term, index)| LogPosition { term: *term, index: *index })
     }
 
-    /// At the end of a mark of the log, or of a message.
+    /// Serializes the term starts at the end of a log marker or message.
     pub(crate) fn write(&self, writer: &mut BytesWriter) {
         writer.count(self.0.len());
         for position in self.positions() {
@@ -40,7 +41,7 @@ impl TermStarts {
         }
     }
 
-    /// An earlier release has written none.
+    /// Deserializes the term starts. Markers written by earlier releases have none.
     pub(crate) fn read(reader: &mut BytesReader) -> io::Result<Self> {
         let mut starts = Self::default();
         if reader.expect_end().is_ok() {

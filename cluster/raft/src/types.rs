@@ -1,4 +1,4 @@
-//! Fen's words for what is replicated, and the replication library's types filled in with them.
+//! Fen's replication types, and the Raft library's types instantiated with them.
 
 use bytes::Bytes;
 use fen_net::NodeId;
@@ -9,12 +9,12 @@ use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Names a replication group: 0 is the directory, the rest are shards.
+/// Identifies a replication group: 0 is the cluster directory, all others are shards.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct GroupId(pub u32);
 
 impl GroupId {
-    /// The group that knows all the others.
+    /// The cluster directory, which holds the metadata of all other groups.
     pub const DIRECTORY: Self = Self(0);
 }
 
@@ -24,17 +24,17 @@ impl fmt::Display for GroupId {
     }
 }
 
-/// What one log entry carries to the machine: the leader's clock and bytes that only the machine reads.
+/// The payload of one log entry: the leader's timestamp and bytes that only the state machine interprets.
 #[derive(Clone, PartialEq, Eq)]
 pub struct EntryBatch {
-    /// The leader's clock when it was proposed, in nanoseconds. A proposal: the machine keeps its own clock rising
-    /// whatever a leader says.
+    /// The leader's clock at proposal time, in nanoseconds. Advisory: the state machine keeps its own clock
+    /// monotonic regardless of this value.
     pub timestamp: u64,
     /// At most [`ENTRY_BATCH_BYTES_MAX`].
     pub body: Bytes,
 }
 
-/// The longest entry batch: what the write-ahead log takes in one frame.
+/// Maximum size of an entry batch: the largest payload of one write-ahead log frame.
 pub const ENTRY_BATCH_BYTES_MAX: usize = 1 << 20;
 
 impl fmt::Debug for EntryBatch {
@@ -49,7 +49,7 @@ impl fmt::Display for EntryBatch {
     }
 }
 
-/// What the machine answered to an entry batch.
+/// The state machine's response to an entry batch.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct MachineResponse(pub Bytes);
 
@@ -59,58 +59,58 @@ impl fmt::Debug for MachineResponse {
     }
 }
 
-/// Where a member of a group is reached by its peers.
+/// The address at which peers reach a replica.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Peer {
     /// Host and port.
     pub address: String,
 }
 
-/// A place in a group's log.
+/// A position in a group's log.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct LogPosition {
-    /// The leader's term that proposed it.
+    /// The term of the leader that proposed the entry.
     pub term: u64,
-    /// From zero, without holes.
+    /// The entry's index, starting at zero and without gaps.
     pub index: u64,
 }
 
-/// What a leader says of a group without traffic.
+/// A leader's heartbeat for a group without traffic.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct IdleGroup {
-    /// Which group.
+    /// The group's id.
     pub(crate) group: GroupId,
-    /// In which this leader was elected.
+    /// The term in which the leader was elected.
     pub(crate) term: u64,
-    /// The last entry of every member's log. All up to it are committed.
+    /// The last entry of every replica's log. All entries up to it are committed.
     pub(crate) end: LogPosition,
 }
 
-/// An entry of a group's log that a majority has: it never changes again.
+/// A log entry that is stored on a quorum and will never change.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CommittedEntry {
-    /// Where it is.
+    /// The entry's position in the log.
     pub position: LogPosition,
-    /// What kind of entry; only the replication knows them.
+    /// The entry kind, which only the replication layer interprets.
     pub kind: u16,
-    /// The leader's clock when it was proposed; nought where it is no entry batch.
+    /// The leader's clock at proposal time, or zero if the entry is not an entry batch.
     pub timestamp: u64,
-    /// Its bytes.
+    /// The entry's payload.
     pub body: Bytes,
 }
 
-/// A part of a snapshot, known by its content: a part of another snapshot with the same hash and length is the same, on
-/// whichever node it lies.
+/// A content-addressed part of a snapshot. Parts with the same hash and length are identical, in any snapshot
+/// and on any node.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct SnapshotPart {
-    /// Of its bytes, as the maker of the snapshot calculates it.
+    /// The content hash, as calculated by the snapshot's producer.
     pub hash: [u8; 16],
-    /// Its length.
+    /// The length in bytes.
     pub bytes: u64,
 }
 
 impl SnapshotPart {
-    /// Bytes that have no hash of their own: the first half of their SHA-256.
+    /// Describes bytes that have no hash of their own, using the first half of their SHA-256.
     pub fn of(bytes: &[u8]) -> Self {
         let mut hash = [0; 16];
         hash.copy_from_slice(&Sha256::digest(bytes)[..16]);
@@ -118,7 +118,7 @@ impl SnapshotPart {
     }
 }
 
-/// The replication library's types.
+/// The type configuration for the Raft library.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Types;
 
@@ -162,5 +162,5 @@ impl LogPosition {
     }
 }
 
-/// A member of a group: its node, and where peers reach it.
+/// The replicas of a group: node ids and peer addresses.
 pub type Members = BTreeMap<NodeId, Peer>;

@@ -1,4 +1,5 @@
-//! Whether this node's logs reach as far as its peers know them to, and what it knows of theirs.
+//! Checks that this node's logs reach as far as its peers have observed, and reports what it has observed of
+//! theirs.
 
 use crate::tail::Tail;
 use crate::types::{GroupId, LogPosition};
@@ -6,7 +7,7 @@ use fen_net::{NodeId, ObservedLog};
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// All groups' logs on this node, as far as they tell of older copies of disks. Cheap to clone.
+/// A view of all groups' logs on this node, used to detect stale disk copies. Cheap to clone.
 #[derive(Clone)]
 pub struct LogWitness {
     groups: Arc<Mutex<HashMap<GroupId, Arc<Tail>>>>,
@@ -23,7 +24,7 @@ impl LogWitness {
         Self { groups }
     }
 
-    /// What a peer's logs have held for certain.
+    /// Returns the positions that a peer's logs are known to have reached.
     pub fn observed_logs(&self, peer: NodeId) -> Vec<ObservedLog> {
         let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
         let observed = groups.iter().filter_map(|(group, tail)| {
@@ -35,7 +36,7 @@ impl LogWitness {
         observed
     }
 
-    /// What this node's log lacks of what a peer has seen in it, in words.
+    /// Describes what a peer has observed in this node's log that is now missing, if anything.
     pub fn describe_missing(&self, observed: &ObservedLog) -> Option<String> {
         let groups = self.groups.lock().unwrap_or_else(PoisonError::into_inner);
         let tail = groups.get(&GroupId(observed.group));
@@ -45,7 +46,8 @@ impl LogWitness {
         });
         let name = if observed.group == 0 { "the directory".to_owned() } else { format!("shard {}", observed.group) };
         let position = LogPosition { term: observed.term, index: observed.index };
-        // A log that was never taken back goes on from every committed entry: later entries are of the same term or a later one.
+        // A log that was never rolled back extends every committed entry: later entries have the same or a
+        // higher term.
         if position > LogPosition::default() && last.is_none_or(|last| last < position) {
             let end = last.map_or("is empty".to_owned(), |last| format!("ends at {}", last.index));
             return Some(format!("entry {} of {name} on it, where its log {end}", position.index));
@@ -65,7 +67,7 @@ mod tests {
         LogPosition { term, index }
     }
 
-    /// A log with entries 1 to 9 of term 2, whose node has voted in term 2.
+    /// Returns a log with entries 1 to 9 of term 2, on a node that has voted in term 2.
     fn tail() -> Tail {
         let mut state = TailState::default();
         let position = Position { segment: SegmentNumber::FIRST, offset: 0, length: 1 };

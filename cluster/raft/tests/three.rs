@@ -1,5 +1,5 @@
-//! Three nodes over loopback: agreement, a leader that goes, a follower that comes back, a snapshot for one that is
-//! far behind, a node that starts again from its own disk.
+//! Tests three nodes over loopback: agreement, leader failure, a follower rejoining, a snapshot for a replica
+//! that is far behind, and a restart from the local disk.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -23,7 +23,8 @@ const CLUSTER: ClusterId = ClusterId(1);
 const GROUP: GroupId = GroupId(5);
 const TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Counts entry batches and folds their bytes; the snapshot survives in what stands for the node's disk.
+/// A state machine that counts entry batches and hashes their bytes. Its snapshot is kept in a stand-in for
+/// the node's disk.
 struct HashingMachine {
     count: u64,
     hash: u64,
@@ -100,7 +101,7 @@ struct Node {
     address: String,
     disk: MemoryDisk,
     stored_snapshot: Arc<Mutex<Option<StateSnapshot>>>,
-    /// Whether its log is kept for an archive.
+    /// Whether the log is retained for archiving.
     is_archived: bool,
     running: Option<(ReplicationGroup<HashingMachine>, ListenerHandle, LogWriter)>,
 }
@@ -164,8 +165,8 @@ fn running(nodes: &[Node]) -> impl Iterator<Item = &Node> {
     nodes.iter().filter(|node| node.running.is_some())
 }
 
-/// Proposes wherever the leader is; every entry batch counts once, since none is proposed again after it may have been
-/// applied.
+/// Proposes to the current leader. Each entry batch is counted once, because it is never retried after it may
+/// have been applied.
 async fn propose(nodes: &[Node], body: &[u8]) -> u64 {
     let attempts = async {
         loop {
@@ -278,7 +279,7 @@ async fn new_replica_installs_snapshot_and_becomes_voter() {
     assert_converged(&nodes, 3_002).await;
 }
 
-/// Waits until the leader has nothing to do; its index.
+/// Waits until the leader is idle and returns its index.
 async fn wait_until_idle(nodes: &[Node]) -> usize {
     let poll = async {
         loop {
@@ -319,8 +320,8 @@ async fn idle_group_accepts_writes_immediately_and_fails_over_in_time() {
     assert_converged(&nodes, 5).await;
 }
 
-/// One member is away and one comes back on an older image: they go on without what the third has answered, and by then may have freed
-/// their logs.
+/// One replica is down and another restarts from an older disk image. Those two continue without the entries
+/// that the third acknowledged, and may have purged their logs by the time it returns.
 #[tokio::test(flavor = "multi_thread")]
 async fn replica_halts_and_keeps_entries_missing_on_its_leader() {
     for is_purged in [false, true] {
@@ -339,7 +340,7 @@ async fn replica_halts_and_keeps_entries_missing_on_its_leader() {
         nodes[0].stop().await;
         nodes[1].stop().await;
         nodes[1].disk = image;
-        // Until they have a term that the third has never seen.
+        // Repeat until they reach a term that the third replica has never seen.
         loop {
             for node in &mut nodes[1..] {
                 node.start().await;
@@ -376,7 +377,7 @@ async fn replica_halts_and_keeps_entries_missing_on_its_leader() {
     }
 }
 
-/// Waits until a node's log begins at this entry.
+/// Waits until a node's log starts at index `first`.
 async fn wait_for_log_start(node: &Node, first: u64) {
     let poll = async {
         while node.group().first_log_index() != first {

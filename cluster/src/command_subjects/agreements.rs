@@ -1,4 +1,5 @@
-//! What an order about accounts touches: which operation it is, in which currency, how much it moves now or later.
+//! Determines what an account agreement command affects: its operation, its currency, and the amount that it
+//! moves now or later.
 
 use super::CommandFacts;
 use fen_access::Operation;
@@ -8,7 +9,7 @@ use fen_book::home::{Home, home};
 use fen_book::receivables::order::ReceivableAction;
 use fen_book::{AccountId, Amount};
 
-/// What an agreement on an account is.
+/// Returns the operation for an account agreement.
 pub(crate) fn agreement_operation(action: &AgreementAction) -> Operation {
     match action {
         AgreementAction::OpenDeposit { .. } => Operation::OpenDeposit,
@@ -29,13 +30,14 @@ pub(crate) fn agreement_operation(action: &AgreementAction) -> Operation {
         AgreementAction::Receivable(order) => match &order.act {
             ReceivableAction::Confirm { .. } => Operation::ConfirmReceivable,
             ReceivableAction::Pass(_) => Operation::PassReceivable,
-            // The cluster alone settles what was sold.
+            // Only the cluster itself settles sold receivables.
             ReceivableAction::Sell { .. } | ReceivableAction::Settle { .. } => Operation::SellReceivable,
         },
     }
 }
 
-/// Where an order has an account's money go by itself later, however much it will be, and what that is a matter of.
+/// If a command sets up future automatic transfers of unbounded amount, returns the operation that governs
+/// them and their destination account.
 pub(super) fn deferred_transfer(action: &AgreementAction) -> Option<(Operation, AccountId)> {
     match action {
         AgreementAction::SetSweep(sweep) => Some((Operation::CreateTransfers, sweep.to)),
@@ -57,7 +59,8 @@ pub(super) fn deferred_transfer(action: &AgreementAction) -> Option<(Operation, 
     }
 }
 
-/// What an order moves at once: a part of a receivable, or the interest that who asks for it states.
+/// Returns the amount that a command moves immediately: part of a receivable, or the interest that the caller
+/// specifies.
 pub(super) fn immediate_amount(action: &AgreementAction) -> u128 {
     if let AgreementAction::ValueTransfer { correction: Some(correction), .. } = action {
         return correction.interest.unsigned_abs().saturating_add(correction.tax.unsigned_abs());
@@ -65,7 +68,7 @@ pub(super) fn immediate_amount(action: &AgreementAction) -> u128 {
     receivable_amount(action).map_or(0, Amount::get)
 }
 
-/// How much of a receivable an order is about.
+/// Returns the amount of a receivable that a command applies to.
 pub(super) fn receivable_amount(action: &AgreementAction) -> Option<Amount> {
     let AgreementAction::Receivable(order) = action else { return None };
     match &order.act {
@@ -75,8 +78,8 @@ pub(super) fn receivable_amount(action: &AgreementAction) -> Option<Amount> {
     }
 }
 
-/// The currency of what is agreed. Where a part of a receivable is passed on, each of its accounts has it: the debtor may not be named, and
-/// others may be on another shard.
+/// Returns the currency of an agreement. When part of a receivable is assigned, any of its accounts can
+/// supply it, because the debtor may be omitted and the others may be on another shard.
 pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn CommandFacts) -> u32 {
     let account_ledger = facts.ledger_of(order.account_id).get();
     let AgreementAction::Receivable(receivable) = &order.act else { return account_ledger };
@@ -88,7 +91,8 @@ pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn CommandFac
     ledgers.fold(account_ledger, |known, next| if known == 0 { next } else { known })
 }
 
-/// The loan that a receivable becomes where its debtor does not pay what the bank holds: who confirms it approves that.
+/// Returns the loan that a receivable turns into if its debtor does not pay the part held by the bank.
+/// Confirming the receivable approves that loan.
 pub(super) fn contingent_loan(action: &AgreementAction, ledger: u32) -> Option<EventAttributes> {
     let AgreementAction::Receivable(order) = action else { return None };
     let ReceivableAction::Confirm { amount, late, .. } = &order.act else { return None };
@@ -96,13 +100,14 @@ pub(super) fn contingent_loan(action: &AgreementAction, ledger: u32) -> Option<E
     (late.product_id != 0).then_some(touched)
 }
 
-/// Whose account it is: the upper half of its id, or a short id itself.
+/// Returns the customer that owns an account: the upper half of its id, or the id itself if it is short.
 pub(crate) fn customer(account: AccountId) -> u128 {
     let upper = account.get() >> 64;
     if upper == 0 { account.get() } else { upper }
 }
 
-/// Whether money that goes from one account to the other leaves its customer, and not for the bank's own books.
+/// Returns whether a transfer between two accounts moves money away from the customer, other than to the
+/// bank's internal accounts.
 pub(super) fn leaves_customer(from: AccountId, to: AccountId) -> bool {
     customer(from) != customer(to) && home(to) != Home::Everywhere
 }

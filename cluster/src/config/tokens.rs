@@ -1,36 +1,36 @@
-//! The bank's own token issuer, as `[security.tokens]` of a node's configuration names it; the same on all nodes.
+//! The bank's token issuer, configured in `[security.tokens]`. Must be the same on all nodes.
 
 use fen_access::token::TokenConfig;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// See the module.
+/// Bearer token settings. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct TokensConfig {
-    /// As tokens name it in `iss`.
+    /// The expected `iss` claim.
     pub issuer: String,
-    /// For whom tokens are issued, in `aud`.
+    /// The expected `aud` claim.
     pub audience: String,
-    /// Its keys, a JSON Web Key Set: a file, or the address where it publishes them.
+    /// The issuer's JSON Web Key Set: a file path, or the URL at which it is published.
     pub keys: String,
-    /// The authority of that address's certificate, PEM; needed for https.
+    /// The CA certificate for that URL, PEM. Required for https.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub keys_authority: Option<PathBuf>,
-    /// Which claim names the principal: `sub`, if nothing is said.
+    /// The claim that names the principal. Defaults to `sub`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name_claim: Option<String>,
-    /// Names that are programs', not people's.
+    /// The principal names that belong to services rather than people.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub services: BTreeSet<String>,
-    /// By how much clocks may differ: 30, if nothing is said.
+    /// The tolerated clock skew. Defaults to 30.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock_skew_seconds: Option<u64>,
 }
 
 impl TokensConfig {
-    /// What tokens have to say.
+    /// Returns the requirements that tokens must meet.
     pub(crate) fn expected(&self) -> TokenConfig {
         let mut expected = TokenConfig::new(&self.issuer, &self.audience);
         expected.services.clone_from(&self.services);
@@ -41,7 +41,7 @@ impl TokensConfig {
         expected
     }
 
-    /// Its files lie beside the configuration.
+    /// Resolves file paths against the directory of the configuration file.
     pub(super) fn resolve_paths(&mut self, dir: &Path) {
         if !self.keys.contains("://") {
             self.keys = dir.join(&self.keys).display().to_string();

@@ -1,7 +1,8 @@
-//! One client's batch as parts for several shards, and their results as one.
+//! Splits a client's batch into per-shard parts and merges their results.
 //!
-//! The order of events is kept within each shard; one from shard to shard stands where its payer's shard has it. A
-//! linked chain stays whole, so all its members must belong to one shard. With one shard nothing is split or copied.
+//! Event order is preserved within each shard. A cross-shard transfer is ordered on its payer's shard. A
+//! linked chain is never split, so all its events must belong to one shard. With a single shard, nothing is
+//! split or copied.
 
 use crate::directory::Directory;
 use crate::shard::cross_shard_transfer::steps::{CROSS_SHARD, LEDGER_INITIATED, mark_cross_shard, mark_ledger_initiated};
@@ -19,21 +20,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use zerocopy::{FromBytes, IntoBytes};
 
-/// A part of a batch for one shard.
+/// The part of a batch for one shard.
 #[derive(Default, Debug)]
 pub struct BatchPart {
-    /// The records.
+    /// The packed records.
     pub records: BytesMut,
-    /// Which events of the batch they are.
+    /// The indexes of these records in the original batch.
     pub events: Vec<usize>,
-    /// Whether any of them goes to another shard, or may end one that did.
+    /// Whether any record is a cross-shard transfer or may resolve one.
     pub is_cross_shard: bool,
 }
 
 /// A batch's parts by shard.
 pub type Parts = BTreeMap<GroupId, BatchPart>;
 
-/// Where one event goes.
+/// The destination of one event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum EventTarget {
     Shard(GroupId),
@@ -44,7 +45,7 @@ fn not_initialised() -> String {
     "the cluster has not been founded yet".to_owned()
 }
 
-/// A batch of accounts in parts. The bank's own accounts go to every shard.
+/// Splits a batch of accounts. The bank's own accounts go to every shard.
 pub fn accounts(directory: &Directory, records: &[u8]) -> Result<Parts, String> {
     let mut targets = Vec::with_capacity(records.len() / RECORD_BYTES);
     let mut linked = Vec::with_capacity(targets.capacity());
@@ -55,7 +56,7 @@ pub fn accounts(directory: &Directory, records: &[u8]) -> Result<Parts, String> 
         targets.push(match home::home(account.id) {
             Home::Slot(slot) => EventTarget::Shard(directory.shard_of(slot).ok_or_else(not_initialised)?),
             Home::Everywhere => EventTarget::Everywhere,
-            // No account has such an id: any shard can say so.
+            // No account can have such an id, so any shard can reject it.
             Home::Inherited => EventTarget::Shard(first),
         });
         linked.push(account.flags.contains(AccountFlags::LINKED));
@@ -64,7 +65,7 @@ pub fn accounts(directory: &Directory, records: &[u8]) -> Result<Parts, String> 
     Ok(group_by_shard(records, RECORD_BYTES, &targets, &groups))
 }
 
-/// Accounts with limits and opening balances in parts, and how many events they are.
+/// Splits a batch of accounts with limits and opening balances. Also returns the number of events.
 pub fn openings(directory: &Directory, records: &[u8]) -> Result<(usize, Parts), String> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or_else(not_initialised)?;
@@ -95,7 +96,7 @@ pub fn openings(directory: &Directory, records: &[u8]) -> Result<(usize, Parts),
     Ok((targets.len(), group_by_shard(records, size_of::<AccountOpening>(), &targets, &groups)))
 }
 
-/// Changes of limits in parts, and how many they are.
+/// Splits a batch of limit changes. Also returns the number of events.
 pub fn limits(directory: &Directory, records: &[u8]) -> Result<(usize, Parts), String> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or_else(not_initialised)?;
@@ -115,13 +116,13 @@ pub fn limits(directory: &Directory, records: &[u8]) -> Result<(usize, Parts), S
     Ok((targets.len(), group_by_shard(records, size_of::<LimitChange>(), &targets, &groups)))
 }
 
-/// The pending transfers that ends of chains name.
+/// Returns the pending transfers referenced by requests to post or void chains.
 pub fn chains_to_find(records: &[u8]) -> Vec<TransferId> {
     let ends = records.chunks_exact(size_of::<ChainEnd>());
     ends.filter_map(|record| ChainEnd::read_from_bytes(record).ok()).map(|end| end.pending_id).collect()
 }
 
-/// Ends of chains in parts, each where its chain is, and how many they are.
+/// Splits requests to post or void chains by the shard of each chain. Also returns the number of events.
 pub fn chain_ends(
     directory: &Directory,
     records: &[u8],
@@ -135,7 +136,8 @@ pub fn chain_ends(
     Ok((targets.len(), group_by_shard(records, size_of::<ChainEnd>(), &targets, &groups)))
 }
 
-/// The pending transfers that a batch ends without naming an account, and does not open itself.
+/// Returns the pending transfers that a batch resolves without naming an account, excluding those that the
+/// batch itself creates.
 pub fn pendings_to_find(records: &[u8]) -> Vec<TransferId> {
     let transfers =
         records.chunks_exact(RECORD_BYTES).filter_map(|record| Transfer::read_from_bytes(record).ok());
@@ -152,21 +154,21 @@ pub fn pendings_to_find(records: &[u8]) -> Vec<TransferId> {
     to_find
 }
 
-/// A linked chain, or a transfer that stands alone, which no shard is to do.
+/// A linked chain or a single transfer that is rejected without being sent to a shard.
 #[derive(Clone, Debug)]
 pub struct Unrouted {
-    /// Its events.
+    /// The indexes of its events.
     pub events: Range<usize>,
-    /// The first of them.
+    /// The first event.
     pub first: Transfer,
-    /// Why not.
+    /// The rejection status.
     pub status: CreateTransferStatus,
-    /// The one event that it is about; `None` for all of them.
+    /// The event that caused the rejection, or `None` if it applies to all of them.
     pub event: Option<usize>,
 }
 
 impl Unrouted {
-    /// What each of its events is answered.
+    /// Returns the status of each of its events.
     pub fn statuses(&self) -> impl Iterator<Item = CreateTransferStatus> + '_ {
         self.events.clone().map(|event| match self.event {
             Some(rejected) if rejected != event => CreateTransferStatus::LinkedEventFailed,
@@ -175,19 +177,19 @@ impl Unrouted {
     }
 }
 
-/// A batch of transfers, split: the parts, and the events that no shard is asked about.
+/// A split batch of transfers: the per-shard parts and the events that are sent to no shard.
 #[derive(Default, Debug)]
 pub struct Split {
-    /// By shard.
+    /// The parts, by shard.
     pub parts: Parts,
-    /// The events that no shard is asked about.
+    /// The events that are sent to no shard.
     pub unrouted: Vec<Unrouted>,
-    /// The first event that goes to another shard.
+    /// The index of the first cross-shard event.
     pub first_cross_shard: Option<usize>,
 }
 
-/// A batch of transfers in parts. `found` says where the pending transfers are that it ends without naming an
-/// account; `refused` are events that are known to take back a part of an act.
+/// Splits a batch of transfers. `found` gives the shards of the pending transfers that the batch resolves
+/// without naming an account. `rejected` lists events that are known to reverse only part of an operation.
 pub fn transfers(
     directory: &Directory,
     records: &[u8],
@@ -238,7 +240,7 @@ pub fn transfers(
     Ok(split)
 }
 
-/// Payments that shards' books have ordered, each for its payer's shard.
+/// Groups payments ordered by the shards' ledgers by the shard of their payer.
 pub fn ordered_payments(directory: &Directory, payments: &[Transfer]) -> Result<Parts, String> {
     let first = directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_initialised)?;
     let shard = |slot| directory.shard_of(slot).ok_or_else(not_initialised);
@@ -251,7 +253,7 @@ pub fn ordered_payments(directory: &Directory, payments: &[Transfer]) -> Result<
                 (source, target) if source == target => (source, payment),
                 (source, target) => (source, mark_cross_shard(&payment, target.0)),
             },
-            // No payment ends a reservation.
+            // These payments never resolve a reservation.
             Path::WithPending => (first, payment),
         };
         let part = parts.entry(group).or_default();
@@ -262,7 +264,7 @@ pub fn ordered_payments(directory: &Directory, payments: &[Transfer]) -> Result<
     Ok(parts)
 }
 
-/// Where a transfer goes.
+/// The route of a transfer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum TransferRoute {
     Local(GroupId),
@@ -279,7 +281,8 @@ impl TransferRoute {
 }
 
 impl Split {
-    /// The parts and what is refused, where everything stays on its shard; otherwise, in words, which event does not.
+    /// Returns the parts and the rejected events if nothing crosses shards. Otherwise returns an error that
+    /// names the cross-shard event.
     pub fn require_local(self) -> Result<(Parts, Vec<Unrouted>), String> {
         let unrouted = self.unrouted.iter().find(|unrouted| unrouted.event.is_none()).map(|unrouted| unrouted.events.start);
         match unrouted.or(self.first_cross_shard) {
@@ -291,7 +294,7 @@ impl Split {
         }
     }
 
-    /// Places a chain, or one event that stands alone.
+    /// Routes a chain or a single event.
     fn route_chain(&mut self, events: &[(Transfer, TransferRoute)], chain: Range<usize>) {
         let (first, first_route) = events[chain.start];
         let mut routes = events[chain.clone()].iter().map(|(_, route)| *route);
@@ -303,7 +306,8 @@ impl Split {
         }
         for event in chain {
             let (transfer, route) = &events[event];
-            // The marks of a crossing, and of what books have ordered, are not for clients; any other unknown bit says the same to the book.
+            // Clients may not set the flags for cross-shard and ledger-ordered transfers. Replace them with
+            // another unknown bit, so that the book rejects the transfer.
             let internal_flags = CROSS_SHARD.with(LEDGER_INITIATED);
             let has_internal_flags = transfer.flags.intersects(internal_flags);
             let invalid_flag = TransferFlags::from_bits(1 << 12);
@@ -317,7 +321,7 @@ impl Split {
                     self.unrouted.push(Unrouted { events, first: *transfer, status, event: None });
                     continue;
                 }
-                // A stamp of its own is refused by the book, so it need not cross.
+                // The book rejects a client-supplied timestamp, so such a transfer need not cross shards.
                 TransferRoute::CrossShard(_, target) if !has_internal_flags && transfer.timestamp.is_zero() => {
                     mark_cross_shard(transfer, target.0)
                 }
@@ -371,7 +375,7 @@ fn group_by_shard(records: &[u8], record_bytes: usize, targets: &[EventTarget], 
 fn inject_lost_fen(part: &mut BatchPart, event: usize) {
     if event > 0
         && fen_raft::mutations::is_injected(fen_raft::mutations::Bug::LostFen)
-        // Changes of limits are shorter.
+        // Limit change records are shorter.
         && let Some(last) = part.records.len().checked_sub(RECORD_BYTES)
         && let Ok(transfer) = Transfer::read_from_bytes(&part.records[last..])
         && transfer.amount.get() > 1
@@ -382,7 +386,7 @@ fn inject_lost_fen(part: &mut BatchPart, event: usize) {
     }
 }
 
-/// The clearing accounts are the cluster's own; in words, where a client names one.
+/// Returns an error if a client's records reference a clearing account. Those are internal to the cluster.
 pub fn reject_clearing_accounts(kind_number: u16, records: &[u8]) -> Result<(), String> {
     let id = |record: &[u8], offset: usize| {
         let bytes = record.get(offset..offset + 16).and_then(|bytes| bytes.first_chunk::<16>());
@@ -399,8 +403,9 @@ pub fn reject_clearing_accounts(kind_number: u16, records: &[u8]) -> Result<(), 
     Ok(())
 }
 
-/// Results of events that no shard was asked about. `known` has the record of each one's first event, if there is one: then
-/// all was done when its customers were on one shard, and the answer is what that shard would answer to a retry.
+/// Builds the results of events that were sent to no shard. `known` holds the stored record of each one's
+/// first event, if any. If there is one, the events were applied while their customers were on one shard, and
+/// the result is what that shard would return for a retry.
 pub fn unrouted_results(unrouted: &[Unrouted], known: &[Option<Transfer>]) -> (Vec<usize>, Bytes) {
     let mut results = BytesMut::new();
     for (unrouted, known) in unrouted.iter().zip(known) {
@@ -417,8 +422,8 @@ pub fn unrouted_results(unrouted: &[Unrouted], known: &[Option<Transfer>]) -> (V
     (unrouted.iter().flat_map(|unrouted| unrouted.events.clone()).collect(), results.freeze())
 }
 
-/// The parts' results in the batch's order. Where an event went to several shards, a refusal by any of them is the
-/// answer.
+/// Merges the parts' results into batch order. If an event went to several shards, a rejection by any of them
+/// is its result.
 pub fn merge_results(events: usize, parts: &[(Vec<usize>, Bytes)]) -> Option<Bytes> {
     let mut merged: Vec<Option<&[u8]>> = vec![None; events];
     for (indexes, results) in parts {

@@ -1,4 +1,5 @@
-//! Changes of the directory, and the rules they keep: the same on every node, refused with a reason.
+//! Changes to the cluster directory and their validation rules. They apply identically on every node, and a
+//! rejection carries a reason.
 
 use super::{
     Directory, DIRECTORY_VOTERS, NodeEntry, ProductEntry, SHARDS_MAX, ShardEntry, SiteChange, SlotRange, SplitOutcome,
@@ -12,181 +13,186 @@ use fen_net::INITIAL_BEHAVIOUR;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Products that a cluster keeps, versions counted, at most.
+/// Maximum number of products in a cluster, counting each version.
 const PRODUCTS_MAX: usize = 4_096;
 
-/// A change of the directory. Asked for twice, it is done once.
+/// A change to the cluster directory. Changes are idempotent.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum DirectoryChange {
-    /// The first: these nodes, so many shards.
+    /// The first change: initialises the cluster with these nodes and this number of shards.
     Found {
-        /// By id.
+        /// The nodes, by id.
         nodes: BTreeMap<u64, NodeEntry>,
-        /// At least one, at most [`SHARDS_MAX`].
+        /// The number of shards, from 1 to [`SHARDS_MAX`].
         shards: u32,
-        /// Members of each shard, one of [`REPLICAS_WANTED`](super::REPLICAS_WANTED); an earlier release knows only nought, which is 3.
+        /// The number of replicas per shard, one of
+        /// [`SUPPORTED_REPLICA_COUNTS`](super::SUPPORTED_REPLICA_COUNTS). Earlier releases support only zero,
+        /// which means 3.
         #[serde(default, skip_serializing_if = "is_default")]
         replicas: u32,
     },
-    /// A node joins. Shards with fewer members than [`Directory::replicas`] are to have it as one.
+    /// Adds a node. It becomes a desired replica of every shard that has fewer than [`Directory::replicas`].
     Join {
-        /// Its id, never used before.
+        /// The node's id, which must never have been used.
         node: u64,
-        /// Where it is.
+        /// The node's addresses.
         entry: NodeEntry,
     },
-    /// A new node takes the place of a lost one, everywhere.
+    /// Replaces a lost node with a new one in every group.
     Replace {
-        /// The lost one.
+        /// The lost node.
         lost: u64,
-        /// The new one's id, never used before.
+        /// The new node's id, which must never have been used.
         node: u64,
-        /// Where that is.
+        /// The new node's addresses.
         entry: NodeEntry,
     },
-    /// A member of a shard's group moves to another node.
+    /// Moves a shard's replica to another node.
     Move {
         /// The shard.
         group: u32,
-        /// From here.
+        /// The source node.
         from: u64,
-        /// To here.
+        /// The target node.
         to: u64,
     },
-    /// A new shard, which takes over half of another one's slots.
+    /// Adds a shard that takes over half of another shard's slots.
     AddShard {
-        /// Its number: the next one.
+        /// The new shard's number, which must be the next one.
         group: u32,
-        /// Its members; the first one makes the copy that it begins with.
+        /// Its nodes. The first one makes the initial copy.
         nodes: Vec<u64>,
-        /// The other one; 0 is the one with the most slots.
+        /// The shard to split. 0 selects the one with the most slots.
         #[serde(default)]
         from: u32,
     },
-    /// The parent of the shard that is being made has let its customers go.
+    /// Records that the parent of the new shard has released its customers.
     #[serde(rename = "let_go")]
     SplitReleased {
-        /// The shard to be.
+        /// The new shard.
         group: u32,
-        /// The parent's log holds that up to here.
+        /// The position of the release in the parent's log.
         at: u64,
     },
-    /// The members of the shard that is being made are complete.
+    /// Records that all replicas of the new shard are in place.
     Whole {
-        /// The shard to be.
+        /// The new shard.
         group: u32,
     },
-    /// It serves its customers from now on.
+    /// Opens the new shard, which then serves its customers.
     Open {
         /// The new shard.
         group: u32,
     },
-    /// The parent of the shard that was being made has gone on, with or without its customers.
+    /// Records that the parent of a split has resumed, with or without the affected customers.
     #[serde(rename = "born")]
     SplitDone {
-        /// The shard that was to be.
+        /// The new or aborted shard.
         group: u32,
     },
-    /// Every other member that is about to leave a shard has left it.
+    /// Records that all departing replicas have left a shard.
     #[serde(rename = "settled")]
     MembersLeft {
         /// The shard.
         group: u32,
     },
-    /// A node that was leaving is in no group any more.
+    /// Records that a departing node no longer belongs to any group.
     Retire {
-        /// Which.
+        /// The node's id.
         node: u64,
     },
-    /// A node that runs hands over what it holds, and leaves.
+    /// Starts removing a running node, whose replicas move to other nodes.
     Remove {
-        /// Which.
+        /// The node's id.
         node: u64,
     },
-    /// A node is reached elsewhere.
+    /// Changes a node's addresses.
     Readdress {
-        /// Which.
+        /// The node's id.
         node: u64,
-        /// Where it is now.
+        /// The new addresses.
         entry: NodeEntry,
     },
-    /// A node was seen on this data folder, by which it is known from now on.
+    /// Records the data directory on which a node was seen. It identifies the node from then on.
     Identify {
-        /// Which.
+        /// The node's id.
         node: u64,
-        /// See [`fen_net::Who`].
+        /// See [`fen_net::Incarnation`].
         folder: u64,
     },
-    /// A product, for every shard there is and will be.
+    /// Stores a product for all current and future shards.
     PutProduct(ProductEntry),
-    /// A shard has so many of the products on its shelf.
+    /// Records how many of the products a shard has registered in its catalog.
     Shelved {
         /// The shard.
         group: u32,
-        /// How many, from the first on.
+        /// The number of products, counted from the first.
         count: usize,
     },
-    /// The cluster behaves as this version from now on, or as a later one.
+    /// Raises the cluster's behaviour version to at least this one.
     Behave {
         /// See [`fen_net::Release`].
         version: u16,
     },
-    /// So does a shard.
+    /// Records that a shard has reached this behaviour version.
     Behaves {
         /// The shard.
         group: u32,
         /// The version.
         version: u16,
     },
-    /// So many changes of who may do what are in a shard's log.
+    /// Records the number of grant changes in a shard's log.
     Granted {
         /// The shard.
         group: u32,
         /// See [`fen_access::Access::grants_version`].
         version: u32,
     },
-    /// A node's member of a shard has failed at a command; from [`PASSED_OVER_SINCE`](super::PASSED_OVER_SINCE) on.
+    /// Records that a command failed on one replica of a shard. Available from
+    /// [`PASSED_OVER_SINCE`](super::PASSED_OVER_SINCE).
     CommandFailed {
         /// The shard.
         group: u32,
-        /// Whose member.
+        /// The node of the replica.
         node: u64,
-        /// At which command, and why.
+        /// The command and the cause of the failure.
         failed: Box<FailedCommand>,
     },
-    /// A day is to be closed on every shard, and all days before it.
+    /// Requests that a day and all earlier days be closed on every shard.
     CloseDay {
-        /// Counted from 1970-01-01.
+        /// The day, in days since 1970-01-01.
         through: i32,
     },
-    /// Who may do what, and what waits for a second person.
+    /// A change to access control or to proposals awaiting maker-checker approval.
     Access(Box<AccessChange>),
-    /// What concerns this site and another one.
+    /// A change to the relationship between this site and another.
     Site(Box<SiteChange>),
-    /// One of the others, and who asked for it; from [`grants::SINCE`](crate::shard::books::grants::SINCE) on.
+    /// Another change together with its caller. Available from
+    /// [`grants::SINCE`](crate::shard::books::grants::SINCE).
     Asked {
-        /// As history names them, with the second person.
+        /// The caller as recorded in history, including the approver.
         by: String,
-        /// What they asked for.
+        /// The requested change.
         change: Box<DirectoryChange>,
     },
 }
 
 impl DirectoryChange {
-    /// As the log carries it.
+    /// Encodes the change for the log.
     pub fn encode(&self) -> Bytes {
         Bytes::from(serde_json::to_vec(self).expect("a change is plain data"))
     }
 
-    /// From the log; in words, why this release cannot read it.
+    /// Decodes a change from the log, or returns why this release cannot read it.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
         serde_json::from_slice(bytes).map_err(|error| format!("a change of the directory: {error}"))
     }
 }
 
 impl Directory {
-    /// Makes a change, or says why not; after a refusal the directory must not be used.
+    /// Applies a change, or returns the reason for rejecting it. After a rejection, this directory value must
+    /// be discarded.
     pub(super) fn apply_change(&mut self, apply_change: DirectoryChange) -> Result<(), String> {
         if !matches!(apply_change, DirectoryChange::Found { .. }) && !self.is_initialised() {
             return Err("the cluster has not been founded yet: fen cluster init".to_owned());
@@ -302,14 +308,16 @@ impl Directory {
         self.shards = (0..shards).map(entry).collect();
         let first = |shard: u32| u16::try_from(u32::from(SLOTS) * shard / shards).unwrap_or(SLOTS);
         self.slots = (0..shards).map(|shard| SlotRange { first: first(shard), group: shard + 1 }).collect();
-        // All founders found the directory's group; who keeps it of a larger cluster is settled later.
+        // All initial nodes bootstrap the cluster directory's group. In a larger cluster, its voters are
+        // reduced later.
         self.keepers = ids.iter().copied().take(DIRECTORY_VOTERS).collect();
         self.nodes = nodes;
         (self.version, self.behaviour) = (VERSION, INITIAL_BEHAVIOUR);
         Ok(())
     }
 
-    /// The same shards, slots, products and days on other nodes: a backup begins a cluster of its own.
+    /// Returns a directory with the same shards, slots, products and closed days on other nodes. Used to
+    /// bootstrap a new cluster from a backup.
     pub(super) fn with_new_nodes(&self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
         if nodes.is_empty() || !self.is_initialised() {
             return Err("a cluster has nodes, and a directory of its shards".to_owned());
@@ -319,7 +327,8 @@ impl Directory {
         for (index, shard) in (0..).zip(&mut restored.shards) {
             shard.founders = initial_nodes(&ids, self.replicas(), index);
             shard.is_copy = false;
-            // The snapshot of its books may be older than the directory's: the reconciler sees to it again.
+            // The shard's snapshot may be older than the cluster directory's, so let the reconciler apply
+            // these again.
             shard.behaviour = INITIAL_BEHAVIOUR;
             shard.grants = 0;
             (shard.holders, shard.wanted) = (shard.founders.clone(), shard.founders.clone());
@@ -334,7 +343,7 @@ impl Directory {
         Ok(restored)
     }
 
-    /// A node that is new, under an id and at addresses that nobody has.
+    /// Adds a new node, whose id and addresses must not be in use.
     fn admit(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
         if node == 0 {
             return Err("node: 0 is not a node; count from 1".to_owned());
@@ -390,7 +399,7 @@ impl Directory {
             None => false,
         };
         swap(&mut self.keepers);
-        // The only copy is lost with the node that made it, as long as the others do not have it too.
+        // Until the other replicas have it, the only copy is lost with the node that made it.
         if let Some(shard_split) = &mut self.shard_split
             && shard_split.end.is_none()
             && !shard_split.is_whole
@@ -462,7 +471,7 @@ impl Directory {
     }
 }
 
-/// The nodes of a shard, counted from nought, at the founding.
+/// Returns the initial nodes of a shard, given its zero-based index.
 fn initial_nodes(nodes: &[u64], replicas: usize, shard: u32) -> Vec<u64> {
     let from = usize::try_from(shard).unwrap_or(0);
     (0..replicas.min(nodes.len())).map(|next| nodes[(from + next) % nodes.len()]).collect()
@@ -565,14 +574,14 @@ mod tests {
         assert!(directory.clone().apply_change(other.clone()).unwrap_err().contains("shard 3 is being made"));
         assert_eq!((directory.shards.len(), directory.groups().count()), (2, 3), "nobody asks it yet");
 
-        // Its first founder is lost with the only copy.
+        // The first bootstrap node is lost with the only copy.
         let mut aborted = directory.clone();
         aborted.apply_change(DirectoryChange::Replace { lost: 3, node: 5, entry: entry(80) }).unwrap();
         assert_eq!(aborted.groups().count(), 2);
         assert!(aborted.clone().apply_change(other).is_err(), "the parent has to go on first");
         aborted.apply_change(DirectoryChange::SplitDone { group: 3 }).unwrap();
         assert!(aborted.clone().apply_change(add(3)).unwrap_err().contains("the next shard is 4"));
-        // Once the others have it too, he is replaced like anybody.
+        // Once the other replicas have the copy, that node is replaced like any other.
         directory.apply_change(DirectoryChange::SplitReleased { group: 3, at: 70 }).unwrap();
         directory.apply_change(DirectoryChange::Whole { group: 3 }).unwrap();
         directory.apply_change(DirectoryChange::Replace { lost: 3, node: 5, entry: entry(80) }).unwrap();

@@ -1,7 +1,8 @@
-//! Changes of the directory and orders to its registry of payment files that somebody asked for: judged by the grants at their place
-//! of its own log, as shards judge theirs (`books/grants.rs`). What nodes change by themselves names nobody.
+//! Authorises client-requested changes to the cluster directory and commands to its payment file registry.
+//! They are checked against the grants at their position in the directory's own log, as shards do for their
+//! commands (`books/grants.rs`). Changes that nodes make themselves have no caller.
 //!
-//! Changes of grants bear who asks for them, and keep rules of their own: see [`fen_access::access`].
+//! Grant changes carry their own caller and follow their own rules: see [`fen_access::access`].
 
 use super::{Directory, DirectoryChange};
 use crate::command_subjects::file_operation;
@@ -12,7 +13,8 @@ use fen_book::batches::{BatchOrder, Batches, Instruction, Which};
 use fen_book::{Behaviour, LedgerCode};
 
 impl DirectoryChange {
-    /// What an operator's change is. What nodes change by themselves is never a client's.
+    /// Returns the operation that an operator's change is authorised as. Changes that nodes make themselves
+    /// never come from a client.
     pub(crate) fn operation(&self) -> Operation {
         match self {
             Self::Found { .. } => Operation::Found,
@@ -39,7 +41,7 @@ impl DirectoryChange {
         }
     }
 
-    /// What of a scope is held against it.
+    /// Returns the attributes of the change that are checked against a grant's scope.
     fn touched(&self) -> Option<EventAttributes> {
         let Self::PutProduct(product) = self else { return None };
         let product_id = product.id.parse().unwrap_or(0);
@@ -47,7 +49,7 @@ impl DirectoryChange {
     }
 }
 
-/// A standing instruction by its name: what stands behind the name's beginning is few.
+/// Finds a standing instruction by name. It scans from the name's prefix, which covers few entries.
 pub(super) fn instruction<'a>(registry: &'a Batches, name: &str) -> Option<&'a Instruction> {
     let (last, _) = name.char_indices().next_back()?;
     let following = registry.standing().after(&name[..last], Which::All);
@@ -55,12 +57,13 @@ pub(super) fn instruction<'a>(registry: &'a Batches, name: &str) -> Option<&'a I
 }
 
 impl Directory {
-    /// Whether a change may be made that these have asked for.
+    /// Checks that the given callers are authorised to make a change.
     pub(super) fn authorise(&self, by: &str, change: &DirectoryChange) -> Result<(), String> {
         self.authorise_callers(by, change.operation(), change.touched()).map_err(|rejection| rejection.to_string())
     }
 
-    /// The same for an order to the registry of payment files, of which it may name something.
+    /// Checks that the given callers are authorised to send a command to the payment file registry. The
+    /// command may refer to entries in that registry.
     pub(super) fn authorise_registry_command(
         &self,
         by: &str,
@@ -85,7 +88,8 @@ impl Directory {
             | BatchOrder::Report { key, .. }
             | BatchOrder::Decide { key, .. } => registry.get(*key).map(|entry| touching(entry.file.ledger)),
             BatchOrder::Release { key, .. } => registry.get(*key).map(|entry| EventAttributes {
-                // Of several currencies there is no sum to hold against an amount: their payments are judged one by one.
+                // A multi-currency file has no total to check against an amount limit. Its payments are
+                // authorised individually.
                 amount: if entry.file.ledger.is_zero() { 0 } else { entry.file.sum.get() },
                 ..touching(entry.file.ledger)
             }),

@@ -1,7 +1,9 @@
-//! What a client asks for, as the gateway judges it, what it [touches](crate::touched) and changes of the directory; in words
-//! for people; and as a proposal keeps it until a second person releases it.
+//! The content of a client's command: how the gateway authorises it, what it [touches](crate::touched) and
+//! changes in the cluster directory, its human-readable description, and the form in which a proposal stores
+//! it until maker-checker approval.
 //!
-//! **Invariant.** The matches have no wildcard: a new kind of event does not compile before it has its operation.
+//! **Invariant.** The matches have no wildcard, so a new kind of event does not compile until it is assigned
+//! an operation.
 
 use crate::command_subjects::{
     CommandFacts, CommandAuthoriser, MovedAmount, LedgerAndProduct, OrderDetails, ReservationDetails, moved_by_agreements,
@@ -31,13 +33,13 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
-/// Events that are told in words; of the rest the number is.
+/// Maximum number of events described individually. The rest are only counted.
 pub(crate) const DESCRIBED_EVENTS_MAX: usize = 5;
 
-/// A command on its way in.
+/// An incoming command.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum CommandContent<'a> {
-    /// Packed records of a kind.
+    /// Packed records of one kind.
     Records(u16, &'a [u8]),
     /// Loan events.
     Orders(&'a [LoanOrder]),
@@ -45,48 +47,48 @@ pub(crate) enum CommandContent<'a> {
     Product(&'a Product),
     /// A version of a deposit product.
     DepositProduct(&'a DepositProduct),
-    /// What is agreed on accounts.
+    /// Operations on account agreements.
     Agreements(&'a [AgreementOrder]),
-    /// A change of who belongs to what.
+    /// A change to the cluster directory.
     Change(&'a DirectoryChange),
 }
 
-/// The same, kept in a proposal.
+/// A command as stored in a proposal.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub(crate) enum ProposedCommand {
-    /// See [`CommandContent::Records`]; the bytes in hex.
+    /// See [`CommandContent::Records`]. The bytes are hex-encoded.
     Records { kind: u16, records: String },
-    /// A [`LoanCommand`]'s bytes in hex.
+    /// A hex-encoded [`LoanCommand`].
     Loans(String),
-    /// An [`AgreementCommand`]'s bytes in hex.
+    /// A hex-encoded [`AgreementCommand`].
     Agreements(String),
     /// See [`CommandContent::Change`].
     Change(DirectoryChange),
 }
 
-/// What a gateway knows of a command: products, and of people whose day is held against a sum what they have moved today on all shards, and what
-/// their command leaves to the books.
+/// The facts that a gateway has for authorising a command: the products and, for users with a daily limit,
+/// their totals for today across all shards and the details that their command leaves to the ledger.
 #[derive(Clone)]
 pub(crate) struct GatewayFacts<'a> {
     pub(crate) directory: &'a Directory,
     pub(crate) moved: Vec<DaySum>,
-    /// By the ids of loan events.
+    /// Details of loan events, by event id.
     pub(crate) loans: BTreeMap<u128, OrderDetails>,
     /// The currencies of accounts.
     pub(crate) ledgers: BTreeMap<u128, u32>,
-    /// Open reservations that are to be posted.
+    /// Open reservations that the command posts.
     pub(crate) reservations: BTreeMap<TransferId, ReservationDetails>,
 }
 
 impl<'a> GatewayFacts<'a> {
-    /// The directory's alone.
+    /// Creates facts from the cluster directory alone.
     pub(crate) fn of(directory: &'a Directory) -> Self {
         let (moved, loans, ledgers, reservations) = Default::default();
         Self { directory, moved, loans, ledgers, reservations }
     }
 
-    /// A judge for one person. Gateways go by the newest rules.
+    /// Returns an authoriser for one principal. Gateways apply the newest rules.
     pub(crate) fn authoriser<'j>(&'j self, principal: Option<&'j Principal>, approval: ApprovalRole) -> CommandAuthoriser<'j> {
         let holders = self.directory.access.holders();
         CommandAuthoriser { holders, principal, approval, facts: self, behaviour: Behaviour::NEWEST }
@@ -124,7 +126,8 @@ impl CommandFacts for GatewayFacts<'_> {
     }
 }
 
-/// What a command of `fen exec` reads; `None` where it changes something, which its [`CommandContent`] says.
+/// Returns the read operation of a `fen exec` command, or `None` for a write, which is described by its
+/// [`CommandContent`].
 pub(crate) fn lookup_operation(command: &ExecCommand) -> Option<Operation> {
     Some(match command {
         ExecCommand::LookupAccounts(_)
@@ -152,7 +155,7 @@ pub(crate) fn lookup_operation(command: &ExecCommand) -> Option<Operation> {
     })
 }
 
-/// What a report reads.
+/// Returns the read operation of a report.
 pub(crate) fn report_operation(report: &Report) -> Operation {
     match report.subject() {
         ReportSubject::Account | ReportSubject::Receivable => Operation::ReadAccounts,
@@ -163,7 +166,7 @@ pub(crate) fn report_operation(report: &Report) -> Operation {
 }
 
 impl CommandContent<'_> {
-    /// Whether it is done once, however often it is sent.
+    /// Returns whether ids make the command idempotent.
     pub(crate) fn is_idempotent(&self) -> bool {
         match self {
             Self::Records(number, _) => *number != kind::SET_LIMITS,
@@ -175,7 +178,7 @@ impl CommandContent<'_> {
         }
     }
 
-    /// What each event moves. The end of a chain may do so in several currencies.
+    /// Returns the amounts that each event moves. Posting a chain may move several currencies.
     pub(crate) fn moved(&self, facts: &GatewayFacts<'_>) -> Vec<Vec<MovedAmount>> {
         let moved = match self {
             Self::Records(kind::END_CHAINS, bytes) => {
@@ -193,12 +196,12 @@ impl CommandContent<'_> {
         moved.into_iter().map(|amount| vec![amount]).collect()
     }
 
-    /// The same for the same command: the SHA-256 of what a proposal would keep.
+    /// Returns a stable fingerprint of the command: the SHA-256 of its proposal form.
     pub(crate) fn fingerprint(&self) -> String {
         HEXLOWER.encode(&Sha256::digest(serde_json::to_vec(&self.to_proposed()).unwrap_or_default()))
     }
 
-    /// How many events it has.
+    /// Returns the number of events.
     pub(crate) fn count(&self) -> usize {
         match self {
             Self::Records(number, bytes) => {
@@ -216,7 +219,7 @@ impl CommandContent<'_> {
         }
     }
 
-    /// The operation, or of several events the first one's.
+    /// Returns the command's operation. With several events, that of the first.
     pub(crate) fn operation(&self) -> Operation {
         match self {
             Self::Records(number, _) => records_operation(*number),
@@ -229,7 +232,7 @@ impl CommandContent<'_> {
         }
     }
 
-    /// Whether somebody may do all of it.
+    /// Checks that a principal is authorised for the entire command.
     pub(crate) fn authorise(&self, authoriser: &CommandAuthoriser<'_>) -> Result<(), Rejection> {
         let admit = |operation, touched: Option<EventAttributes>| {
             authoriser.holders.authorize(authoriser.principal, authoriser.approval, operation, touched.into_iter())
@@ -247,7 +250,7 @@ impl CommandContent<'_> {
         }
     }
 
-    /// For the person who is to release it, and for the audit stream.
+    /// Describes the command for the approver and for the audit stream.
     pub(crate) fn describe(&self) -> String {
         match self {
             Self::Records(kind::CREATE_ACCOUNTS, bytes) => descriptions(records::<Account>(bytes), |account| {
@@ -321,7 +324,7 @@ impl CommandContent<'_> {
         }
     }
 
-    /// As a proposal keeps it.
+    /// Converts the command to the form stored in a proposal.
     pub(crate) fn to_proposed(&self) -> ProposedCommand {
         match self {
             Self::Records(kind, records) => {
@@ -344,7 +347,7 @@ impl CommandContent<'_> {
     }
 }
 
-/// How far an account may be overdrawn, in words.
+/// Describes an account's overdraft limit.
 fn describe_limit(account: &Account, limited: impl FnOnce() -> String) -> String {
     if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
         limited()
@@ -353,17 +356,17 @@ fn describe_limit(account: &Account, limited: impl FnOnce() -> String) -> String
     }
 }
 
-/// What ends a reservation.
+/// The flags that resolve a reservation.
 const RESOLVING_FLAGS: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 fn resolution_name(flags: TransferFlags) -> &'static str {
     if flags.contains(TransferFlags::POST_PENDING_TRANSFER) { "payment" } else { "release" }
 }
 
-/// Moves no more than there is on a side.
+/// The flags that cap a transfer at the balance available on one side.
 const BALANCING: TransferFlags = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
 
-/// The first few in words, with the number of the rest.
+/// Describes the first few events and counts the rest.
 fn descriptions<T>(events: impl Iterator<Item = T>, describe: impl Fn(T) -> String) -> String {
     let mut events = events.fuse();
     let mut descriptions: Vec<String> = events.by_ref().take(DESCRIBED_EVENTS_MAX).map(describe).collect();
@@ -374,21 +377,21 @@ fn descriptions<T>(events: impl Iterator<Item = T>, describe: impl Fn(T) -> Stri
     descriptions.join("; ")
 }
 
-/// What a proposal holds, ready to be judged and done.
+/// The decoded content of a proposal, ready to be authorised and executed.
 #[derive(Debug)]
 pub(crate) enum DecodedProposal {
-    /// Packed records of a kind.
+    /// Packed records of one kind.
     Records(u16, Bytes),
     /// A loan command.
     Loans(LoanCommand),
-    /// Agreements.
+    /// An agreement command.
     Agreements(AgreementCommand),
-    /// A change of who belongs to what.
+    /// A change to the cluster directory.
     Change(DirectoryChange),
 }
 
 impl DecodedProposal {
-    /// From a proposal's content.
+    /// Decodes a proposal's content.
     pub(crate) fn decode(content: &str) -> Result<Self, String> {
         let unsupported =
             || "the proposal was made by another release, and cannot be read by this one".to_owned();
@@ -407,7 +410,7 @@ impl DecodedProposal {
         })
     }
 
-    /// As it came in; a step of day-end needs nobody's release.
+    /// Returns the command as it was submitted. An end-of-day step never needs approval.
     pub(crate) fn content(&self) -> Option<CommandContent<'_>> {
         Some(match self {
             Self::Records(kind, records) => CommandContent::Records(*kind, records),
@@ -417,7 +420,7 @@ impl DecodedProposal {
             }
             Self::Loans(LoanCommand::Orders(orders)) => CommandContent::Orders(orders),
             Self::Loans(LoanCommand::PutProduct(product)) => CommandContent::Product(product),
-            // A loan that waits is kept without its decision, which does not.
+            // A loan awaiting approval is stored without its decision, which needs none.
             Self::Loans(LoanCommand::DayEnd { .. }) | Self::Agreements(AgreementCommand::Lend(_)) => {
                 return None;
             }

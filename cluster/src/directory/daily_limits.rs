@@ -1,12 +1,14 @@
-//! Holds what people submit alone against the sum of their day, at its place of the directory's log: payment files on the day on which they are
-//! entered, standing instructions on each day on which they pay.
+//! Enforces daily limits on submissions without approval, in the order of the directory log. A payment file
+//! counts on the day it is registered, and a standing instruction on each day it pays.
 //!
-//! A file that goes beyond the sum awaits its release, and counts no more: it is on the word of who releases it. An instruction cannot wait, and is
-//! refused.
+//! A file that exceeds the limit awaits approval and no longer counts, because the approver takes
+//! responsibility for it. An instruction cannot await approval and is rejected.
 //!
-//! **Invariant.** Each order is judged by what those before it in the log came to: several at once find no more room than one after another.
-//! **Limits.** A file that is cancelled keeps its part of the day. An instruction is held against others on its days of a year, from its first one on,
-//! and of another year from when the last of them has begun. What will be due of a loan is not known here, and counts nothing.
+//! **Invariant.** Each command is checked against the total of those before it in the log, so concurrent
+//! submissions get no more allowance than sequential ones. **Limits.** A cancelled file still counts towards
+//! its day. An instruction is checked against the others on its payment days for one year from its first
+//! payment, and for one year from the latest start among them. Future amounts due on a loan are unknown here
+//! and count as zero.
 
 use super::Directory;
 use super::change_authorisation::instruction;
@@ -20,11 +22,11 @@ use fen_book::{Behaviour, BusinessDate, LedgerCode};
 
 const DAYS_PER_YEAR_MAX: i32 = 366;
 
-/// How an instruction is refused, behind the words "does not reach".
+/// The rejection message for an instruction, which follows the text "does not reach".
 const DAILY_LIMIT_MESSAGE: &str = "so far on one of its days, with what else is submitted for that day: submit it as a payment file each time, which a \
                           second person releases";
 
-/// What a file takes of its submitter's day, once it is entered.
+/// The part of its submitter's daily limit that a file uses once it is registered.
 pub(super) struct SubmittedFile {
     person: Principal,
     day: i32,
@@ -38,7 +40,7 @@ impl SubmittedFile {
     }
 }
 
-/// Who submits something, and what was submitted before.
+/// A submitter and their earlier submissions.
 struct Submitter<'a> {
     person: &'a Principal,
     registry: &'a Batches,
@@ -50,7 +52,7 @@ fn amount_of(candidate: &Instruction) -> u128 {
     candidate.amount.unwrap_or_default().get()
 }
 
-/// The days of an instruction within a year from one on.
+/// Returns an instruction's payment days within one year from a date.
 fn payment_days_within_year(candidate: &Instruction, from: BusinessDate) -> impl Iterator<Item = BusinessDate> {
     let first = candidate.next_after(BusinessDate::new(from.get().saturating_sub(1)));
     let days = std::iter::successors(first, move |day| candidate.next_after(*day));
@@ -58,7 +60,7 @@ fn payment_days_within_year(candidate: &Instruction, from: BusinessDate) -> impl
 }
 
 impl Submitter<'_> {
-    /// The person's instructions that still pay.
+    /// Returns the submitter's active instructions.
     fn instructions(&self, ledger: LedgerCode) -> Vec<&Instruction> {
         let yesterday = BusinessDate::new(self.today.get().saturating_sub(1));
         let all = self.registry.standing().after("", Which::All);
@@ -67,14 +69,15 @@ impl Submitter<'_> {
             .collect()
     }
 
-    /// What files and these instructions come to on a day.
+    /// Returns the total of the files and these instructions on a day.
     fn total_on(&self, day: BusinessDate, ledger: LedgerCode, instructions: &[&Instruction]) -> u128 {
         let files = self.files.of(self.person, day.get(), ledger.get(), SumKind::Paid);
         let paying = instructions.iter().filter(|candidate| candidate.falls_on(day));
         paying.fold(files, |sum, candidate| sum.saturating_add(amount_of(candidate)))
     }
 
-    /// The most that one of an instruction's days comes to with it.
+    /// Returns the highest daily total on any of an instruction's payment days, including the instruction
+    /// itself.
     fn peak_daily_total(&self, candidate: &Instruction) -> u128 {
         let others = self.instructions(candidate.ledger);
         let latest_start = others.iter().map(|other| other.first_on).fold(candidate.first_on, Ord::max);
@@ -85,13 +88,15 @@ impl Submitter<'_> {
 }
 
 impl Directory {
-    /// The day that sums are of: the bank's, or before its first day-end that of the log's time.
+    /// Returns the day to which limits apply: the business date or, before the first day-end, the date of the
+    /// log time.
     fn limit_day(&self, now: u64) -> BusinessDate {
         let by_clock = || i32::try_from(now / NANOSECONDS_PER_DAY).unwrap_or(i32::MAX);
         BusinessDate::new(self.closed_through.map_or_else(by_clock, |closed| closed.saturating_add(1)))
     }
 
-    /// Has a file await its release that goes beyond its submitter's day; says what another one takes of it.
+    /// Checks a command against its submitter's daily limit. A file over the limit is marked as needing
+    /// approval; for any other file, returns the amount that it uses.
     pub(super) fn check_daily_limit(
         &self,
         by: &str,
@@ -110,7 +115,7 @@ impl Directory {
             BatchOrder::Enter(file)
                 if !file.needs_release && !is_standing(file) && registry.get(file.key).is_none() =>
             {
-                // Of several currencies there is no sum.
+                // A file in several currencies has no meaningful total.
                 let amount = if file.ledger.is_zero() { u128::MAX } else { file.sum.get() };
                 let before = submitter.total_on(today, file.ledger, &submitter.instructions(file.ledger));
                 file.needs_release = needs_approval(permissions, file.ledger, amount, before.saturating_add(amount));
@@ -118,7 +123,7 @@ impl Directory {
                 let usage = SubmittedFile { person, day: today.get(), ledger, amount };
                 Ok((!file.needs_release).then_some(usage))
             }
-            // What is incomplete or known already, the registry answers.
+            // The registry handles incomplete and already known instructions.
             BatchOrder::Instruct(candidate)
                 if candidate.fault(&candidate.name).is_none() && instruction(registry, &candidate.name).is_none() =>
             {

@@ -1,10 +1,10 @@
-//! What operators ask for, in words: for who approves it, and for the console's events.
+//! Human-readable descriptions of operator requests, for approvers and for the console's event list.
 
 use super::DirectoryChange;
 use fen_api::problems::name;
 
 impl DirectoryChange {
-    /// For people.
+    /// Returns a human-readable description of the change.
     pub(crate) fn describe(&self) -> String {
         match self {
             Self::Asked { change, .. } => change.describe(),

@@ -1,8 +1,9 @@
-//! The directory as a replicated machine: its state is one JSON file, replaced by rename.
+//! The cluster directory as a replicated state machine. Its state is one JSON file, replaced atomically by
+//! rename.
 //!
-//! Beside the directory it keeps the registry of payment files, which changes more often and is asked for by its
-//! leader's readers only: so it is not published, and an entry batch to it is the book's own order behind [`REGISTRY`], where
-//! a change of the directory is JSON.
+//! The machine also holds the payment file registry, which changes more often and is read only on the leader,
+//! so it is not published. A registry entry batch is [`REGISTRY`] followed by the book's own command
+//! encoding, whereas a directory change is JSON.
 
 mod followed;
 
@@ -26,13 +27,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tokio::sync::watch;
 
-/// Where it lies among a node's data.
+/// The subdirectory of a node's data directory that holds this state.
 pub(crate) const SUBDIRECTORY: &str = "directory";
 
-/// What an entry batch to the registry begins with; no JSON does.
+/// The first byte of a registry entry batch. No JSON document starts with it.
 const REGISTRY: u8 = 0;
 
-/// An entry batch with an order to the registry, whose bytes must be one.
+/// Builds an entry batch from an encoded registry command, which must be valid.
 pub(crate) fn registry_entry_batch(timestamp: u64, command: &[u8]) -> EntryBatch {
     let mut body = Vec::with_capacity(1 + command.len());
     body.push(REGISTRY);
@@ -40,21 +41,25 @@ pub(crate) fn registry_entry_batch(timestamp: u64, command: &[u8]) -> EntryBatch
     EntryBatch { timestamp, body: Bytes::from(body) }
 }
 
-/// The same behind the entry's log time; from [`log_time::SINCE`](crate::log_time::SINCE) on.
+/// The tag of a registry command preceded by the entry's log time. Used since
+/// [`log_time::SINCE`](crate::log_time::SINCE).
 const REGISTRY_AT: u8 = 1;
 
-/// The same, and behind the log time who asked for the order; from [`grants::SINCE`](crate::shard::books::grants::SINCE) on.
+/// The tag of a registry command preceded by the log time and the requester. Used since
+/// [`grants::SINCE`](crate::shard::books::grants::SINCE).
 const REGISTRY_BY: u8 = 3;
 
-/// What an entry batch begins with that lets time pass and nothing else; its log time follows. From [`log_time::SINCE`](crate::log_time::SINCE) on.
+/// The tag of an entry batch that only advances the log time, which follows the tag. Used since
+/// [`log_time::SINCE`](crate::log_time::SINCE).
 pub(crate) const IDLE: u8 = 2;
 
-/// As [`registry_entry_batch`], with a log time.
+/// Like [`registry_entry_batch`], with a log time.
 pub(crate) fn registry_entry_batch_at(log_time: u64, timestamp: u64, command: &[u8]) -> EntryBatch {
     EntryBatch { timestamp, body: [&[REGISTRY_AT][..], &log_time.to_le_bytes(), command].concat().into() }
 }
 
-/// The same with who asks, as history names them: a byte says how long that is.
+/// Builds a registry entry batch with a log time and the requester's name as recorded in history, prefixed by
+/// a length byte.
 pub(crate) fn registry_entry_batch_by(log_time: u64, timestamp: u64, requester: &str, command: &[u8]) -> EntryBatch {
     let length = u8::try_from(requester.len()).unwrap_or(0);
     let requester = &requester.as_bytes()[..usize::from(length)];
@@ -64,12 +69,12 @@ pub(crate) fn registry_entry_batch_by(log_time: u64, timestamp: u64, requester: 
     }
 }
 
-/// An entry batch that lets time pass.
+/// Builds an entry batch that only advances the log time.
 pub(crate) fn idle_entry_batch(log_time: u64, timestamp: u64) -> EntryBatch {
     EntryBatch { timestamp, body: [&[IDLE][..], &log_time.to_le_bytes()].concat().into() }
 }
 
-/// The log time that an entry batch to the directory bears; 0 where it bears none.
+/// Returns the log time of a directory entry batch, or 0 if it has none.
 pub(crate) fn log_time_of(entry_batch: &EntryBatch) -> u64 {
     match entry_batch.body.split_first() {
         Some((&REGISTRY, _)) | None => 0,
@@ -80,15 +85,16 @@ pub(crate) fn log_time_of(entry_batch: &EntryBatch) -> u64 {
     }
 }
 
-/// The directory as a replicated machine.
+/// The cluster directory as a replicated state machine.
 pub struct DirectoryMachine {
     directory: Directory,
     batches: Batches,
-    /// What people have submitted alone today, for those whose grants name a sum for a day.
+    /// The amounts submitted today without approval, for users whose grants have a daily limit.
     submitted: DaySums,
-    /// The last stamp that the registry was given; they rise, whatever leaders' clocks say.
+    /// The last timestamp given to the registry. Timestamps increase monotonically, regardless of the
+    /// leaders' clocks.
     clock: u64,
-    /// The last entry that may have changed something, and the latest log time up to there.
+    /// The last entry that may have changed the state, and the latest log time up to it.
     applied: Option<LogPosition>,
     latest: u64,
     log_time: LogTime,
@@ -98,14 +104,14 @@ pub struct DirectoryMachine {
     path: PathBuf,
 }
 
-/// What lies on disk.
+/// The on-disk representation.
 #[derive(Serialize, Deserialize)]
 struct StoredDirectory {
     term: Option<u64>,
     index: Option<u64>,
     membership: Vec<u8>,
     directory: Directory,
-    /// The registry's bytes, in hex.
+    /// The encoded registry, in hex.
     #[serde(default)]
     batches: String,
     #[serde(default, skip_serializing_if = "DaySums::is_empty")]
@@ -117,7 +123,7 @@ struct StoredDirectory {
 }
 
 impl DirectoryMachine {
-    /// Opens what was kept in `directory`, or begins with nothing; whatever changes is published.
+    /// Opens the state stored in `directory`, or starts empty. Every change is published.
     pub fn open(
         disk: Arc<dyn Disk>,
         directory: &Path,
@@ -144,7 +150,7 @@ impl DirectoryMachine {
         Ok((machine, changes))
     }
 
-    /// The same on a node that knows of log times.
+    /// Attaches the node's log time.
     #[must_use]
     pub(crate) fn with_log_time(mut self, log_time: LogTime) -> Self {
         log_time.observe(self.latest);
@@ -209,7 +215,8 @@ impl DirectoryMachine {
         self.disk.sync_dir(self.path.parent().unwrap_or(Path::new("")))
     }
 
-    /// All of it, for a backup: the same bytes while nothing changes. It says from where on the log goes on.
+    /// Serialises the complete state for a backup, including the position at which the log continues. The
+    /// bytes are identical while nothing changes.
     pub(crate) fn snapshot(&self) -> Vec<u8> {
         self.bytes(&SnapshotMark { position: self.applied, ..SnapshotMark::default() })
     }
@@ -219,7 +226,7 @@ impl DirectoryMachine {
         &self.batches
     }
 
-    /// Carries out an order to the registry, if it is one.
+    /// Executes the entry batch if it is a registry command.
     fn apply_if_registry_command(&mut self, entry_batch: &EntryBatch) -> Option<io::Result<MachineResponse>> {
         let (first, apply_if_registry_command) = entry_batch.body.split_first()?;
         let after_log_time = apply_if_registry_command.get(size_of::<u64>()..).unwrap_or_default();
@@ -241,7 +248,7 @@ impl DirectoryMachine {
         self.batches.take(apply_if_registry_command, Timestamp::new(self.clock))
     }
 
-    /// The same for an order that somebody asked for.
+    /// Authorises and executes a registry command that names its requester.
     fn apply_authorised(&mut self, rest: &[u8], timestamp: u64) -> io::Result<MachineResponse> {
         let truncated = || newer_release_error("an order to the registry that ends too early");
         let (length, rest) = rest.split_first().ok_or_else(truncated)?;
@@ -263,7 +270,7 @@ impl DirectoryMachine {
     }
 
     fn change(&mut self, change: DirectoryChange) -> Result<(), String> {
-        // A refusal leaves everything as it was.
+        // A rejected change leaves the state unmodified.
         let mut next = self.directory.clone();
         next.apply_change(change)?;
         self.directory = next;
@@ -271,11 +278,11 @@ impl DirectoryMachine {
     }
 }
 
-/// What a backup holds of the directory, and how another cluster begins with it.
+/// The cluster directory as stored in a backup, from which another cluster can be bootstrapped.
 pub(crate) struct DirectoryBackup(StoredDirectory);
 
 impl DirectoryBackup {
-    /// From the bytes of [`DirectoryMachine::snapshot`].
+    /// Parses the output of [`DirectoryMachine::snapshot`].
     pub(crate) fn read(bytes: &[u8]) -> io::Result<Self> {
         parse_stored(bytes).map(Self)
     }
@@ -284,25 +291,26 @@ impl DirectoryBackup {
         &self.0.directory
     }
 
-    /// Founds the directory on these nodes: slots, shards, products, days and payment files are as they were.
+    /// Bootstraps the directory on these nodes. Slots, shards, products, business dates and payment files are
+    /// preserved.
     pub(crate) fn bootstrap(mut self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
         self.0.directory = self.0.directory.with_new_nodes(nodes)?;
         Ok(self)
     }
 
-    /// The same as a standby, which goes on with the log of the cluster that the backup was taken of.
+    /// Marks the directory as a standby that continues from the log of the backed-up cluster.
     pub(crate) fn into_standby(mut self, standby: Standby) -> Self {
         self.0.directory.standby = Some(standby);
         self
     }
 
-    /// The last entry of the directory's log that it holds, and the latest log time up to there; `None` where an earlier release has
-    /// taken it.
+    /// Returns the last log entry included in this state and the latest log time up to it, or `None` if an
+    /// earlier release took the backup.
     pub(crate) fn log_position(&self) -> Option<(u64, u64)> {
         Some((self.0.index?, self.0.log_time))
     }
 
-    /// The same after these further entries of its log.
+    /// Returns the state after applying these further log entries.
     pub(crate) fn replay(self, log: &[(LogPosition, EntryBatch)]) -> io::Result<Self> {
         let disk = Arc::new(MemoryDisk::new());
         let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(SUBDIRECTORY))?;
@@ -313,7 +321,7 @@ impl DirectoryBackup {
         Self::read(&machine.snapshot())
     }
 
-    /// Puts it where a node looks for it that begins with it as one of these members.
+    /// Writes the state to a node's disk, so that the node starts from it as one of these replicas.
     pub(crate) fn write(&self, disk: Arc<dyn Disk>, members: &Members) -> io::Result<()> {
         let mark = SnapshotMark::bootstrap(members)?;
         let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(SUBDIRECTORY))?;
@@ -322,12 +330,12 @@ impl DirectoryBackup {
     }
 }
 
-/// An entry of the log that this release does not know.
+/// Builds the error for a log entry that this release cannot read.
 fn newer_release_error(error: impl std::fmt::Display) -> io::Error {
     io::Error::other(format!("{error}: a newer release has written it; install that"))
 }
 
-/// The directory as it was kept, if this release knows its version.
+/// Parses the stored directory, provided that this release supports its version.
 fn parse_stored(bytes: &[u8]) -> io::Result<StoredDirectory> {
     let stored: StoredDirectory = serde_json::from_slice(bytes).map_err(io::Error::other)?;
     if stored.directory.version > VERSION {
@@ -344,7 +352,8 @@ impl StateMachine for DirectoryMachine {
         self.mark.clone()
     }
 
-    /// The answer is empty, or the reason for a refusal; from the registry, its reply.
+    /// Returns an empty response on success, or the reason for a rejection. A registry command returns the
+    /// registry's reply.
     fn apply(
         &mut self,
         position: LogPosition,
@@ -360,7 +369,8 @@ impl StateMachine for DirectoryMachine {
         if let Some(result) = self.apply_if_registry_command(entry_batch) {
             return result;
         }
-        // Only a newer release proposes what this one cannot read: to go on without it would be another directory.
+        // Only a newer release proposes entries that this one cannot read. Skipping one would make this
+        // replica diverge.
         let change = DirectoryChange::decode(&entry_batch.body).map_err(newer_release_error)?;
         if let Some(response) = self.follow(&change)? {
             self.published.send_replace(Arc::new(self.directory.clone()));
@@ -465,7 +475,7 @@ mod tests {
         assert_eq!((reopened.batches(), reopened.clock), (&stored, 91));
     }
 
-    /// A submitter who may move 3.00 a day alone.
+    /// Returns enforced grants in which a submitter may move 3.00 a day without approval.
     fn enforced_access() -> Access {
         let (mut access, all) = (Access::default(), Scope::default());
         let daily_limit = Scope { per_day: Some(300), ..Scope::default() };
@@ -481,7 +491,7 @@ mod tests {
         access
     }
 
-    /// What the registry answers to somebody.
+    /// Applies a registry command on behalf of a principal and returns the response.
     fn apply_as(machine: &mut DirectoryMachine, requester: &str, command: &BatchOrder, timestamp: u64) -> Bytes {
         let entry_batch = registry_entry_batch_by(timestamp, timestamp, requester, &command.encode());
         machine.apply(LogPosition { term: 1, index: 1 }, &entry_batch, Recipient::Client).unwrap().0
@@ -517,7 +527,7 @@ mod tests {
         let next_day = NANOSECONDS_PER_DAY;
         assert_eq!([5, 6].map(|key| submit(&mut machine, key, 200, next_day)), [running, awaits_approval]);
         assert_eq!(submit(&mut machine, 7, 100, next_day), running, "what awaits its release takes no room");
-        // From the first day-end on the bank's day counts, whatever the clock shows.
+        // After the first day-end, the business date applies regardless of the clock.
         machine.directory.closed_through = Some(40);
         assert_eq!(submit(&mut machine, 8, 300, next_day), running);
         let stored = machine.snapshot();

@@ -1,14 +1,15 @@
-//! Nodes that leave while they run, or move to another address; and the folders by which nodes are known.
+//! Removes running nodes, changes node addresses, and records the data directory that identifies each node.
 //!
-//! These changes came with [`SINCE`]: an earlier release cannot read them, so they are proposed only once that version is in force.
+//! These changes were introduced in [`SINCE`]. Earlier releases cannot read them, so they are proposed only
+//! once that version is active.
 
 use super::{Directory, DIRECTORY_VOTERS, NodeEntry, ShardEntry};
 
-/// The behaviour from which on the directory takes these changes.
+/// The first behaviour version in which the directory accepts these changes.
 pub(crate) const SINCE: u16 = 2;
 
 impl Directory {
-    /// A node hands over all that it holds, and leaves for good.
+    /// Starts the permanent removal of a node, reassigning all its replicas.
     pub(super) fn remove(&mut self, node: u64) -> Result<(), String> {
         if self.retired.contains(&node) || self.leaving.contains(&node) {
             return Ok(());
@@ -53,13 +54,14 @@ impl Directory {
         Ok(())
     }
 
-    /// Who takes a place in a shard: of those that have none there, the one that holds the fewest.
+    /// Chooses a replacement replica for a shard: the node with the fewest replicas among those not yet
+    /// hosting it.
     fn choose_replacement(&self, shard: &ShardEntry, others: &[u64]) -> Option<u64> {
         let replica_count = |node: &u64| self.shards.iter().filter(|shard| shard.wanted.contains(node)).count();
         others.iter().copied().filter(|other| !shard.wanted.contains(other)).min_by_key(replica_count)
     }
 
-    /// A node is reached elsewhere from now on.
+    /// Changes a node's addresses.
     pub(super) fn readdress(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
         let is_taken = |other: &NodeEntry| {
             other.peer_address == entry.peer_address || other.client_address == entry.client_address
@@ -72,7 +74,7 @@ impl Directory {
         Ok(())
     }
 
-    /// A node is known by the folder that it was first seen with.
+    /// Records the id of the data directory with which a node was first seen.
     pub(super) fn identify(&mut self, node: u64, data_directory_id: u64) {
         if self.nodes.contains_key(&node) && data_directory_id != 0 {
             self.folders.entry(node).or_insert(data_directory_id);
@@ -113,7 +115,7 @@ mod tests {
         }
         directory.apply_change(DirectoryChange::Retire { node: 2 }).unwrap();
         directory.apply_change(remove).unwrap();
-        // With three nodes nobody can take the place: two members are left.
+        // With three nodes there is no replacement, so two replicas remain.
         directory.apply_change(DirectoryChange::Remove { node: 1 }).unwrap();
         assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 2));
         let mut last = bootstrapped(1);

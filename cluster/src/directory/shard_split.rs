@@ -1,25 +1,25 @@
-//! A shard is split: which slots the new one takes over, and when they are its own. What each shard does for it is in
-//! `node/reconciler/shard_split.rs` and `shard/books/split_order.rs`.
+//! Shard splits: which slots the new shard takes over, and when it owns them. Each shard's part in a split is
+//! in `node/reconciler/shard_split.rs` and `shard/books/split_order.rs`.
 
 use super::{Directory, SHARDS_MAX, ShardEntry, ShardSplit, SlotRange, SplitOutcome};
 use fen_book::home::SLOTS;
 use fen_net::INITIAL_BEHAVIOUR;
 
 impl Directory {
-    /// The shard split of a shard that does not serve anybody yet.
+    /// Returns the split that creates this shard, if the shard is not serving yet.
     pub(super) fn shard_split_of(&mut self, group: u32) -> Option<&mut ShardSplit> {
         self.shard_split
             .as_mut()
             .filter(|shard_split| shard_split.end.is_none() && shard_split.shard.group == group)
     }
 
-    /// Begins to split a shard: a new one takes over the upper half of its slots.
+    /// Starts a split, in which a new shard takes over the upper half of an existing shard's slots.
     pub(super) fn add_shard(&mut self, group: u32, nodes: Vec<u64>, from: u32) -> Result<(), String> {
         if self.groups().any(|shard| shard.group == group && shard.is_copy && shard.founders == nodes) {
             return Ok(());
         }
         if let Some(shard_split) = &self.shard_split {
-            // Asked again, it is the one that is under way.
+            // A retry of the split that is already in progress.
             if shard_split.end.is_none() && shard_split.shard.founders == nodes {
                 return Ok(());
             }
@@ -52,9 +52,10 @@ impl Directory {
             wanted: nodes,
             shelved: 0,
             is_copy: true,
-            // The copy has the parent's; what came into force there since, the reconciler puts into its own log.
+            // The copy starts with the parent's version. The reconciler appends any version activated since
+            // then to the new shard's log.
             behaviour: INITIAL_BEHAVIOUR,
-            // What it was told before counts for its parent.
+            // Grants delivered earlier are counted for the parent.
             grants: 0,
         };
         let slots = slots[slots.len().div_ceil(2)..].to_vec();
@@ -63,13 +64,14 @@ impl Directory {
         Ok(())
     }
 
-    /// The shard that was being made has its place among the others, and its slots.
+    /// Adds the new shard to the list of shards and assigns its slots.
     pub(super) fn open_shard(&mut self, group: u32) {
         let Some(shard_split) = self.shard_split_of(group) else { return };
         shard_split.end = Some(SplitOutcome::Open);
         let (mut shard, parent, moved) =
             (shard_split.shard.clone(), shard_split.parent, shard_split.slots.clone());
-        // Nothing was put on the parent's shelf since the copy was made. What is marked there lies on both.
+        // No product was registered on the parent since the copy was made, so both shards have the products
+        // marked there.
         shard.shelved =
             self.shards.iter().find(|other| other.group == parent).map_or(0, |other| other.shelved);
         self.shards.push(shard);

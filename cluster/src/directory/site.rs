@@ -1,10 +1,13 @@
-//! Two sites: what a directory knows of the site that it follows, of the one that took its place, and what is refused meanwhile.
+//! Two-site operation: the directory's state for the primary that it follows or the site that replaced it,
+//! and the changes that are rejected in those states.
 //!
-//! A standby's directory has nodes and members of its own; products, grants, days, versions and payment files are those of the log that it follows
-//! (`machine/followed.rs`). While it follows, and for good once another site has taken over, nobody changes any of that here.
+//! A standby's directory has its own nodes and replicas. Products, grants, business dates, versions and
+//! payment files come from the primary's log (`machine/followed.rs`). None of these can be changed locally
+//! while the site is a standby, or ever again once another site has taken over.
 //!
-//! **Two people.** Where grants are in force, a standby takes over when a second person asks for the same within [`ASKED_FOR_MS`]. Proposals are part
-//! of the grants, which follow the other site: so this is kept apart from them.
+//! **Maker-checker approval.** If grants are enforced, a standby is promoted when a second user requests it
+//! within [`PROMOTION_REQUEST_TTL_MS`]. This is separate from proposals, because proposals are part of the
+//! grants, which are replicated from the primary.
 
 use super::{Directory, DirectoryChange};
 use fen_access::{Mode, Operation, Principal};
@@ -12,26 +15,26 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-/// So long what one person asked for waits for a second one.
+/// How long a promotion request waits for a second user.
 const PROMOTION_REQUEST_TTL_MS: u64 = 3_600_000;
 
-/// A site that follows another one.
+/// A standby site, which replicates a primary site.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Standby {
     /// This site's name.
     pub site: String,
-    /// The id of the cluster that it follows, in hex.
+    /// The id of the primary cluster, in hex.
     pub cluster: String,
-    /// That cluster's log archive, as this site's nodes find it.
+    /// The path of the primary's log archive on this site's nodes.
     pub archive: PathBuf,
-    /// The last entry of each group's log there that belongs to the moment `reached`; the directory is group 0.
+    /// For each group, the last entry of the primary's log at log time `reached`. The directory is group 0.
     pub(crate) places: BTreeMap<u32, u64>,
-    /// The log time up to which all shards and the directory have what they had there.
+    /// The log time up to which all shards and the directory match the primary.
     pub(crate) reached: u64,
-    /// Who wants it to take over, and since when, in milliseconds since 1970.
+    /// The user who requested promotion, and when, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     asked: Option<(Option<Principal>, u64)>,
-    /// Since when it is taking over.
+    /// When the promotion started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) promoted_at: Option<u64>,
     /// Whether the request in `asked` accepts data loss.
@@ -43,7 +46,7 @@ pub struct Standby {
 }
 
 impl Standby {
-    /// One that has begun with a backup: up to which entries of its logs, and up to which log time.
+    /// Creates a standby restored from a backup that covers these log entries and this log time.
     pub(crate) fn from_backup(
         (site, cluster): (&str, &str),
         archive: PathBuf,
@@ -69,27 +72,27 @@ impl Standby {
     }
 }
 
-/// Another site takes this one's place.
+/// A fence, which records that another site has replaced this one.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct SiteFence {
-    /// Which; empty where nobody said.
+    /// The replacing site, or empty if it was not specified.
     #[serde(default)]
     pub site: String,
-    /// How many sites have taken over, with that one.
+    /// The number of failovers, including this one.
     #[serde(default)]
     pub term: u64,
 }
 
-/// This site has taken over from another one.
+/// A record of this site's takeover from another site.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Takeover {
     /// This site's name.
     pub site: String,
-    /// The cluster that it has followed.
+    /// The former primary cluster.
     pub cluster: String,
-    /// Up to which log time.
+    /// The log time up to which it was replicated.
     pub at: u64,
-    /// Where that cluster's feed goes on.
+    /// The position at which that cluster's feed continues.
     pub feed: String,
     /// Why that cluster may still accept writes; empty if it confirmed the fence.
     #[serde(default)]
@@ -99,41 +102,41 @@ pub struct Takeover {
     pub stopped_at: Option<u64>,
 }
 
-/// An entry of the followed directory's log.
+/// An entry of the primary's directory log.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct FollowedEntry {
-    /// Its stamp.
+    /// The entry's timestamp.
     pub(crate) stamp: u64,
-    /// Its bytes, in hex.
+    /// The entry's bytes, in hex.
     pub(crate) body: String,
 }
 
-/// What concerns two sites.
+/// A directory change for two-site operation.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(rename_all = "snake_case")]
 pub enum SiteChange {
-    /// What the followed directory has done behind an entry. All shards have followed up to the log time.
+    /// The primary's directory entries after a given entry. All shards have replicated up to the log time.
     Followed {
-        /// The last entry before.
+        /// The entry that precedes them.
         after: u64,
         /// See [`Standby`].
         places: BTreeMap<u32, u64>,
         /// The log time.
         reached: u64,
-        /// Those that may have changed something.
+        /// The entries that may have changed the state.
         entries: Vec<FollowedEntry>,
     },
-    /// Somebody wants the standby to take over.
+    /// A request to promote the standby.
     Promote {
-        /// Who, if anybody was named.
+        /// The requester, if identified.
         by: Option<Principal>,
-        /// In milliseconds since 1970.
+        /// The request time, in milliseconds since the Unix epoch.
         at: u64,
         /// Whether to take over although data is known to be missing.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         accept_data_loss: bool,
     },
-    /// It has taken over: all shards serve.
+    /// The failover is complete, and all shards are serving.
     TakenOver {
         /// See [`Takeover::feed`].
         feed: String,
@@ -144,12 +147,12 @@ pub enum SiteChange {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         stopped_at: Option<u64>,
     },
-    /// This site is shut out.
+    /// Fences this site.
     Fence(SiteFence),
 }
 
 impl DirectoryChange {
-    /// Whether it is about what a standby follows, and not about nodes and members.
+    /// Returns whether the change affects state that a standby replicates, as opposed to nodes and replicas.
     pub(super) fn is_followed(&self) -> bool {
         match self {
             Self::PutProduct(_)
@@ -179,7 +182,7 @@ impl DirectoryChange {
         }
     }
 
-    /// Whether it begins a further shard, which nobody can follow.
+    /// Returns whether the change adds a shard, which a standby cannot replicate.
     pub(crate) fn adds_shard(&self) -> bool {
         if let Self::Asked { change, .. } = self {
             return change.adds_shard();
@@ -189,7 +192,7 @@ impl DirectoryChange {
 }
 
 impl Directory {
-    /// Why nobody can change the books here; nothing where they can.
+    /// Returns the reason why this site rejects changes to the ledger, or `None` if it accepts them.
     pub(crate) fn read_only_reason(&self) -> Option<String> {
         if let Some(fence) = &self.fence {
             return Some(fence.message());
@@ -205,12 +208,12 @@ impl Directory {
         })
     }
 
-    /// Whether this site was a standby, and will serve customers in a moment.
+    /// Returns whether this standby is being promoted and will serve customers shortly.
     pub(crate) fn is_taking_over(&self) -> bool {
         self.fence.is_none() && self.standby.as_ref().is_some_and(|standby| standby.promoted_at.is_some())
     }
 
-    /// Makes a change that concerns two sites.
+    /// Applies a two-site change.
     pub(super) fn change_site(&mut self, change: SiteChange) -> Result<(), String> {
         match change {
             SiteChange::Followed { .. } => Err("only a standby follows".to_owned()),

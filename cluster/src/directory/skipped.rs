@@ -1,10 +1,13 @@
-//! Commands of shards' logs that a majority of the members failed at: they are listed here, and passed over by everybody who reads that log.
+//! The skip list: shard log commands on which a quorum of replicas failed. Every reader of that log skips
+//! them.
 //!
-//! A member says at which command it has stopped, and for what reason. Once more than half of the nodes that shall vote in the shard say the
-//! same, the command is listed; see `shard/passed_over.rs` for what comes of that. Who says it alone has a fault of its own.
+//! A replica reports the command at which it stopped and the reason. Once more than half of the shard's
+//! intended voters report the same failure, the command is listed; see `shard/passed_over.rs` for the
+//! consequences. A failure that only one replica reports is local to that replica.
 //!
-//! **Invariants.** What is listed stays listed, in snapshots, backups and archived logs of the directory too. A cluster that begins with a
-//! backup has logs of its own: of the list it keeps the words, and passes nothing over by it.
+//! **Invariants.** A listed command stays listed, including in snapshots, backups and archived logs of the
+//! directory. A cluster restored from a backup has its own logs: it keeps the list for information but skips
+//! nothing because of it.
 
 use super::Directory;
 use crate::entry_batch::PackedCommand;
@@ -14,36 +17,36 @@ use fen_raft::GroupId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
-/// The version from which on every node reads these changes.
+/// The first behaviour version in which every node can read these changes.
 pub(crate) const SINCE: u16 = Behaviour::FIFTH.get();
-/// Failures of single members that are remembered.
+/// The maximum number of failures without a quorum that are remembered.
 const FAILURES_MAX: usize = 256;
 
-/// A command that is passed over.
+/// A skipped command.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct SkippedCommand {
     /// The shard.
     pub group: u32,
-    /// Which command, and why.
+    /// The command and the reason for its failure.
     pub failed: FailedCommand,
-    /// Whether its log is that of the cluster that a backup was taken of.
+    /// Whether the command belongs to the log of the cluster that was backed up, not of this one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_of_another_log: bool,
 }
 
-/// A command at which some members have stopped.
+/// A command at which some replicas have stopped.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct Failure {
     /// The shard.
     pub group: u32,
-    /// Which command, and why.
+    /// The command and the reason for its failure.
     pub failed: FailedCommand,
-    /// Whose members.
+    /// The nodes whose replicas failed.
     pub nodes: BTreeSet<u64>,
 }
 
 impl Directory {
-    /// The commands of a shard's log that are passed over.
+    /// Returns the skipped commands in a shard's log.
     pub fn skipped_in(&self, group: u32) -> Vec<FailedCommand> {
         self.skip_list_of(group).cloned().collect()
     }
@@ -53,12 +56,12 @@ impl Directory {
         self.passed_over.iter().filter(is_own).map(|listed| &listed.failed)
     }
 
-    /// Whether anything of a shard's log is passed over.
+    /// Returns whether a shard's log has any skipped commands.
     pub(crate) fn has_skipped_commands(&self, group: GroupId) -> bool {
         self.skip_list_of(group.0).next().is_some()
     }
 
-    /// Whether a shard's members are known to fail at this command.
+    /// Returns whether a shard's replicas are known to fail on this command.
     pub(crate) fn fails_at(&self, group: GroupId, packed: &PackedCommand) -> bool {
         if !self.has_skipped_commands(group) {
             return false;
@@ -67,7 +70,7 @@ impl Directory {
         self.skip_list_of(group.0).any(|listed| listed.matches_digest(&command_digest))
     }
 
-    /// A member has stopped at a command.
+    /// Records that a replica has stopped at a command.
     pub(super) fn command_failed(
         &mut self,
         group: u32,
@@ -98,7 +101,7 @@ impl Directory {
         Ok(())
     }
 
-    /// A cluster begins with a backup: its shards' logs count from nought.
+    /// Resets the list for a cluster restored from a backup, whose shard logs restart at zero.
     pub(super) fn reset_for_restore(&mut self) {
         self.failures.clear();
         for listed in &mut self.passed_over {

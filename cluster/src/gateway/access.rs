@@ -1,6 +1,7 @@
-//! Judges what clients ask for by the directory's grants, and keeps what needs a second person; `proposals` does it once it is released.
+//! Authorises client requests against the cluster directory's grants, and stores those that need
+//! maker-checker approval. `proposals` executes them once they are approved.
 //!
-//! See [`admission`](super::admission) for who asks, and `docs/access.md` for the rules.
+//! See [`admission`](super::admission) for authentication, and `docs/access.md` for the rules.
 
 use super::daily_limits::EventOutcomes;
 use super::{Call, Gateway, status};
@@ -28,24 +29,25 @@ use fen_terms::shown::{currency, unsigned_money};
 use std::sync::Arc;
 use tonic::{Response, Status};
 
-/// Certificates that the audit stream names of one list.
+/// The maximum number of certificates from one revocation list that the audit stream names.
 const AUDITED_REVOCATIONS_MAX: usize = 20;
-/// Lines of the audit stream in one answer.
+/// The maximum number of audit stream lines per response.
 const LINES_MAX: usize = 10_000;
 
-/// A query that asks for no more lines than one answer has.
+/// Caps a query's limit at the maximum lines per response.
 fn bounded(query: AuditQuery) -> AuditQuery {
     let limit = if query.limit == 0 { LINES_MAX } else { query.limit.min(LINES_MAX) };
     AuditQuery { limit, ..query }
 }
 
 impl Gateway {
-    /// Does something as asked for by a principal, as if a certificate had named them: for callers within the process.
+    /// Runs `work` on behalf of a principal, as if a certificate had authenticated them. For in-process
+    /// callers.
     pub async fn on_behalf_of<T>(&self, principal: &Principal, work: impl Future<Output = T>) -> T {
         Arc::new(Caller::in_process(principal, known_grants(&self.context.router.directory()))).scope(work).await
     }
 
-    /// Whether somebody may ask for something that its name alone describes.
+    /// Authorises an operation whose permission does not depend on the request's content.
     pub(crate) fn authorize(&self, caller: &Caller, operation: Operation) -> Result<(), ServeError> {
         caller.record_operation(operation, String::new);
         let directory = self.context.router.directory();
@@ -67,7 +69,7 @@ impl Gateway {
         self.enforce(caller, mode, decision)
     }
 
-    /// The same for the caller of what this task does, if somebody outside asked for it.
+    /// Authorises an operation for the current task's caller, if the request came from outside.
     pub(super) fn authorize_current(&self, operation: Operation) -> Result<(), ServeError> {
         Caller::current().map_or(Ok(()), |caller| self.authorize(&caller, operation))
     }
@@ -83,7 +85,8 @@ impl Gateway {
         Err(forbidden(message))
     }
 
-    /// Whether the caller may do all that a command asks for. What needs a second person is kept as a proposal.
+    /// Authorises everything in a command. A command that needs maker-checker approval is stored as a
+    /// proposal.
     pub(super) async fn admit(&self, content: CommandContent<'_>, call: &Call) -> Result<(), ServeError> {
         let Some(caller) = Caller::current() else { return Ok(()) };
         let operation = content.operation();
@@ -93,7 +96,8 @@ impl Gateway {
             caller.record_operation(operation, String::new);
             return Ok(());
         }
-        // What programs pay is in the books; of people the audit stream tells it, too.
+        // Transfers by programs are only recorded in the ledger; those by people are also described in the
+        // audit stream.
         let is_person = caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
         let is_described = operation != Operation::CreateTransfers || is_person;
         let description = if is_described && caller.details().operation.is_none() {
@@ -123,8 +127,8 @@ impl Gateway {
         self.enforce(&caller, mode, decision)
     }
 
-    /// Does what was admitted. What only the books could know, such as whose loan it is or what somebody has moved today, may ask for a second
-    /// person all the same: then it is kept as a proposal, too.
+    /// Authorises and executes a command. Facts that only the ledger knows, such as a loan's owner or the
+    /// caller's total for today, may still require approval. The command is then stored as a proposal too.
     pub(super) async fn authorize_and_run<T: EventOutcomes, W: Future<Output = Result<T, ServeError>>>(
         &self,
         content: CommandContent<'_>,
@@ -145,8 +149,9 @@ impl Gateway {
         }
     }
 
-    /// Keeps what a second person has to release, and says so; or who has released the same not long ago. Sent again it answers as the
-    /// first time, as its ids are known.
+    /// Stores a command for maker-checker approval and returns an error with the proposal's id. If the same
+    /// command was approved recently, returns the approver instead: its ids are known, so the retry gets the
+    /// original response.
     async fn require_approval(
         &self,
         content: &CommandContent<'_>,
@@ -185,12 +190,12 @@ impl Gateway {
             )));
         }
         self.context.router.change(&DirectoryChange::Access(Box::new(change)), call.deadline).await?;
-        // The next call to this node is judged by it.
+        // Refresh, so that the next call to this node is authorised against the change.
         self.context.router.latest_directory(call.deadline).await.map(|_| ())
     }
 
-    /// For a command that this node answers alone, so that no shard judges it again: where the caller was let in by grants that have
-    /// changed since, he is to ask again.
+    /// Requires a retry if the grants have changed since the caller was authorised. Used for commands that
+    /// this node handles alone, which no shard authorises again.
     pub(super) async fn check_grants_unchanged(&self, call: &Call) -> Result<(), ServeError> {
         let router = &self.context.router;
         let recorded = Caller::current().and_then(|caller| caller.logged_identity());
@@ -201,7 +206,7 @@ impl Gateway {
         if current > recorded.grants() { Err(ServeError::Busy) } else { Ok(()) }
     }
 
-    /// Until every shard judges by the grants that hold now: a role that was taken away is then gone everywhere.
+    /// Waits until every shard enforces the current grants, so that a revoked role is revoked everywhere.
     pub(super) async fn wait_for_grants(&self, call: &Call) -> Result<(), ServeError> {
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let version = directory.access.grants_version();
@@ -218,7 +223,7 @@ impl Gateway {
         ))
     }
 
-    /// Keeps what waits for a second person; its refusal says what to do.
+    /// Stores a proposal for approval. The returned rejection explains how to proceed.
     async fn propose(
         &self,
         caller: Option<&Caller>,
@@ -226,7 +231,7 @@ impl Gateway {
         mut proposal: Proposal,
         call: &Call,
     ) -> Result<(), ServeError> {
-        // Nodes of an earlier release know no reasons.
+        // Nodes of an earlier release do not support reasons.
         if self.context.router.directory().behaviour >= Behaviour::FIFTH.get() {
             proposal.reason = caller.map_or_else(String::new, |caller| caller.reason.clone());
         }
@@ -242,7 +247,7 @@ impl Gateway {
         Err(forbidden(message))
     }
 
-    /// A command about access, in its JSON.
+    /// Executes an access control command given as JSON.
     pub(super) async fn access(
         &self,
         json: &str,
@@ -336,8 +341,8 @@ impl Gateway {
         }
     }
 
-    /// Who sees no customers, as a security officer, hears who did what, and not of whom or how much. Who names a customer hears who dealt with
-    /// that one.
+    /// Redacts customers and amounts for callers who may not read customer data, such as security officers.
+    /// They still see who did what. If the query names a customer, they see who accessed that customer.
     fn redact_customers(&self, lines: &mut [AuditEntry], query: &AuditQuery) {
         let directory = self.context.router.directory();
         let caller = Caller::current();
@@ -355,7 +360,8 @@ impl Gateway {
         }
     }
 
-    /// A link to this node's console, for who asks. Who shows no certificate gets none: a login by link must not outlast a token.
+    /// Creates a login link to this node's console for the caller. A certificate is required, because a link
+    /// login must not outlive a token.
     fn console_link(&self, caller: Option<&Caller>) -> Result<AccessReply, ServeError> {
         let certificate = caller.and_then(|caller| caller.certificate.as_ref());
         if let Some(caller) = caller {
@@ -373,7 +379,8 @@ impl Gateway {
         Ok(AccessReply::Link { url: format!("{console}{link}") })
     }
 
-    /// Gives or takes a role: at once while grants are not in force, else by a second security officer.
+    /// Grants or revokes a role: immediately while grants are not enforced, otherwise after approval by a
+    /// second security officer.
     async fn change_grant(
         &self,
         command: AccessCommand,
@@ -388,7 +395,7 @@ impl Gateway {
         if let AccessCommand::Grant { scope, role, .. } = &command
             && (scope.per_day.is_some() || *role == Role::Relay)
         {
-            // A member of an earlier release would leave it out, or not know the role.
+            // A node of an earlier release would ignore the daily limit or not know the role.
             self.directory_supporting(Behaviour::FIFTH, call).await?;
         }
         let (by, at) = (caller.and_then(|caller| caller.principal.clone()), self.now_ms());
@@ -411,7 +418,8 @@ impl Gateway {
         Ok(AccessReply::Done { text })
     }
 
-    /// Every node hears of revoked certificates by the directory, one that is down when it is back.
+    /// Revokes certificates. The cluster directory distributes the list to every node, including those that
+    /// are down once they are back.
     async fn revoke_certificates(
         &self,
         lists: &str,
@@ -464,7 +472,8 @@ impl Gateway {
         Ok(AccessReply::Done { text })
     }
 
-    /// Whether somebody may give this order to the registry of payment files, and under the name that they give.
+    /// Authorises a command to the payment file registry, and checks that the user name in it is the
+    /// caller's.
     pub(super) fn authorize_batch_command(&self, mut command: BatchOrder) -> Result<BatchOrder, ServeError> {
         Self::set_audit_subject(|| describe_batch_command(&command));
         self.authorize_current(file_operation(&command))?;
@@ -475,7 +484,7 @@ impl Gateway {
         };
         let Some(principal) = &caller.principal else { return Ok(command) };
         let actor_name = match &mut command {
-            // Who gave the instructions was asked then.
+            // The standing instructions were authorised when they were created.
             BatchOrder::Enter(file) if is_standing(file) => return Ok(command),
             BatchOrder::Enter(file) => &mut file.submitted_by,
             BatchOrder::Release { by, .. }
@@ -497,21 +506,21 @@ impl Gateway {
             }
             self.context.access.warn(&caller, &message);
         } else if mode == Mode::Closed {
-            // The registry compares names: a person has one there, whichever certificate it was.
+            // The registry compares names, so a person must have the same one regardless of the certificate.
             *actor_name = person.short();
         }
         Ok(command)
     }
 }
 
-/// Ids as text, in decimal.
+/// Parses decimal ids.
 fn parse_ids(ids: &[String]) -> Result<Vec<u128>, ServeError> {
     let read =
         |id: &String| id.parse().map_err(|_| ServeError::Rejected(format!("'{id}' is no id in decimal")));
     ids.iter().map(read).collect()
 }
 
-/// What somebody wanted to know of the audit stream, for the same.
+/// Describes an audit query, for recording in the audit stream.
 fn describe_query(query: &AuditQuery) -> String {
     let parts =
         [("by", &query.who), ("about", &query.about), ("operation", &query.op), ("from", &query.from)];
@@ -520,7 +529,7 @@ fn describe_query(query: &AuditQuery) -> String {
     format!("the audit trail {}", filters.collect::<Vec<_>>().join(", ")).trim_end().to_owned()
 }
 
-/// What an order to the registry of payment files is about, for the audit stream.
+/// Describes a payment file registry command for the audit stream.
 fn describe_batch_command(command: &BatchOrder) -> String {
     match command {
         BatchOrder::Enter(file) => {

@@ -1,14 +1,16 @@
-//! Who asks, and whether they may: the one check that gRPC and REST pass on their way in.
+//! Authentication and authorisation: the single check that every gRPC and REST request passes.
 //!
-//! A connection says who is at its other end by a certificate, a call by a bearer token; the token counts where there are
-//! both. What a call may do follows from the grants in the directory, as this node has it: where the call alone says what it
-//! is, it is judged here, by [`calls`]; where its content does, by the gateway, which knows it (`gateway/access.rs`).
+//! A connection is authenticated by a certificate and a call by a bearer token; the token takes precedence.
+//! Permissions come from the grants in this node's copy of the cluster directory. If the call's name
+//! determines the operation, it is authorised here using [`calls`]. If its content does, the gateway
+//! authorises it (`gateway/access.rs`).
 //!
-//! **Invariants.** Without grants everything is done as it was before there were any. While they are only watched, what they
-//! would refuse is done and logged. A call that [`calls`] does not know is not served once grants are in force. A caller who
-//! shows neither a certificate nor a token is let in on loopback without TLS only.
+//! **Invariants.** Without grants, every request is served as before grants existed. While grants are only
+//! monitored, requests that they would reject are served and logged. Once grants are enforced, a call unknown
+//! to [`calls`] is not served. A caller with neither a certificate nor a token is only accepted on loopback
+//! without TLS.
 //!
-//! What is done inside the node, without a caller, is not judged.
+//! Internal operations, which have no caller, are not authorised.
 
 use super::call_operations::{self, CallAccess};
 use super::listener::outcome;
@@ -28,30 +30,31 @@ use fen_net::CertificateId;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// What a connection shows of who is at its other end.
+/// The remote end of a connection.
 #[derive(Clone, Debug)]
 pub(crate) struct Peer {
-    /// From where.
+    /// The remote address.
     pub(crate) from: IpAddr,
-    /// By what.
+    /// The credential that it presented.
     pub(crate) credential: PresentedCredential,
 }
 
-/// See [`Peer`].
+/// The credential that a [`Peer`] presented.
 #[derive(Clone, Debug)]
 pub(crate) enum PresentedCredential {
-    /// Nothing: there is no TLS, on loopback.
+    /// No credential: a loopback connection without TLS.
     Plaintext,
-    /// TLS without a certificate: a token has to say who it is.
+    /// TLS without a client certificate, so a token is required.
     NoCertificate,
-    /// A certificate of the cluster's authority, and whom it names, if anybody.
+    /// A certificate from the cluster's CA, and the principal that it names, if any.
     Certificate(Option<Principal>, Option<CertificateId>),
-    /// A login of the console by a link: for whom it was made, if for anybody, and by which certificate they asked for it.
+    /// A console login by link: the principal that it was created for, if any, and the certificate that
+    /// requested it.
     Link(Option<Principal>, Option<CertificateId>),
 }
 
 impl PresentedCredential {
-    /// By a connection that has TLS.
+    /// Returns the credential of a TLS connection.
     pub(crate) fn from_tls(certificate: Option<&[u8]>) -> Self {
         let principal_of = |der| {
             Principal::from_certificate(der).unwrap_or_else(|reason| {
@@ -63,11 +66,11 @@ impl PresentedCredential {
     }
 }
 
-/// Why nobody is let in.
+/// An authentication failure.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct AuthError {
     pub(crate) reason: String,
-    /// Whether the token's key may be one that the issuer has only just begun to use.
+    /// Whether the token's key is unknown, and may be one that the issuer has just started to use.
     pub(crate) key_is_unknown: bool,
 }
 
@@ -77,8 +80,9 @@ impl From<&str> for AuthError {
     }
 }
 
-/// Who asks: by the token where there is one, else by the certificate. What a certificate has opened ends with it: logins, links, and
-/// what the console does for its holder. The connection itself is cut off by the door.
+/// Authenticates the caller by token if there is one, otherwise by certificate. Revoking a certificate ends
+/// everything derived from it: logins, links and console requests on its holder's behalf. The listener closes
+/// the connection itself.
 pub(crate) fn authenticate(
     context: &NodeContext,
     peer: Option<&Peer>,
@@ -112,16 +116,16 @@ pub(crate) fn authenticate(
     }
 }
 
-/// Why something is asked for, where the call says so.
+/// Returns the reason that the caller gave for the request, if any.
 fn reason_header(headers: &HeaderMap) -> String {
     let reason = headers.get(REASON_KEY).and_then(|reason| std::str::from_utf8(reason.as_bytes()).ok());
     reason.unwrap_or_default().trim().to_owned()
 }
 
-/// What a refused caller is told of how to log in, in the words of HTTP.
+/// The HTTP authentication challenge sent to an unauthenticated caller.
 const AUTH_CHALLENGE: HeaderValue = HeaderValue::from_static("Bearer realm=\"fen\"");
 
-/// In words of the protocol that the caller speaks.
+/// Builds a rejection in the caller's protocol.
 fn rejection_response(headers: &HeaderMap, status: StatusCode, reason: &str) -> Response {
     let kind = headers.get(header::CONTENT_TYPE);
     if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
@@ -139,7 +143,7 @@ fn rejection_response(headers: &HeaderMap, status: StatusCode, reason: &str) -> 
     response
 }
 
-/// Lets a call in, if its caller may ask for it at all.
+/// Authenticates a call and forwards it if the caller is authorised to make it.
 pub(crate) async fn admit(State(gateway): State<Gateway>, request: Request, next: Next) -> Response {
     let context = gateway.context();
     let (control, directory) = (&context.access, context.router.directory());

@@ -1,5 +1,5 @@
-//! Deposit products, and what is agreed on accounts: products go through the directory as loan products do, so that a shard that is
-//! added later has them too; the rest goes to the shard of its account.
+//! Deposit products and account agreements. Like loan products, deposit products go through the cluster
+//! directory so that shards added later have them too. Everything else goes to the account's shard.
 
 use super::receivables::is_sale;
 use super::{Call, Gateway, not_bootstrapped};
@@ -22,7 +22,7 @@ use fen_json::report::Report;
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
 
-/// How the directory calls a deposit product: no loan product has such an id.
+/// Returns a deposit product's key in the cluster directory, which cannot collide with a loan product's id.
 fn directory_key(id: u128) -> String {
     format!("deposit/{id}")
 }
@@ -31,16 +31,16 @@ fn result_of(status: Status) -> wire::Result {
     wire::Result { timestamp: 0, status: u32::from(status.number()), name: status.name().to_owned() }
 }
 
-/// Orders that the gateway refuses itself, by their places.
+/// The operations that the gateway itself rejects, by index.
 type Rejections = BTreeMap<usize, Status>;
 
-/// The orders that go to shards.
+/// Returns the operations that were not rejected and go to shards.
 fn without_rejected<T>(rejections: &Rejections, operations: Vec<T>) -> Vec<T> {
     let others = operations.into_iter().enumerate().filter(|(index, _)| !rejections.contains_key(index));
     others.map(|(_, operation)| operation).collect()
 }
 
-/// Their results, with the refusals in their places.
+/// Inserts the rejections into the shards' results at their original indexes.
 fn with_rejections(rejections: Rejections, mut results: Vec<wire::Result>) -> Vec<wire::Result> {
     for (index, status) in rejections {
         results.insert(index, result_of(status));
@@ -49,7 +49,7 @@ fn with_rejections(rejections: Rejections, mut results: Vec<wire::Result>) -> Ve
 }
 
 impl Gateway {
-    /// One command, as its packed bytes say.
+    /// Decodes and executes one packed command.
     pub(super) async fn agreements(
         &self,
         command: &[u8],
@@ -64,7 +64,7 @@ impl Gateway {
         }
     }
 
-    /// Puts a deposit product on every shard's shelf, by way of the directory.
+    /// Registers a deposit product in every shard's catalog, through the cluster directory.
     pub(super) async fn put_deposit_product(
         &self,
         product: &DepositProduct,
@@ -93,7 +93,7 @@ impl Gateway {
         Ok(result_of(if is_known { Status::Exists } else { Status::Created }))
     }
 
-    /// What is agreed on accounts, each at the shard of its account.
+    /// Applies agreement operations, each on its account's shard.
     pub(super) async fn apply_agreements(
         &self,
         operations: Vec<AgreementOrder>,
@@ -128,7 +128,8 @@ impl Gateway {
             .await?;
         let confirmed = self.existing_debtors(directory, &operations, call).await?;
         let route = |operation: AgreementOrder| {
-            // The shard that has a receivable of this id says that it does, also where somebody else is to owe the new one.
+            // Route to the shard that already has a receivable with this id, so that it reports the duplicate
+            // even if the debtor differs.
             let existing_account = confirmed_receivable(&operation).and_then(|id| confirmed.get(&id).copied());
             Ok((shard_of(directory, existing_account.unwrap_or(operation.account_id))?, operation))
         };
@@ -138,7 +139,8 @@ impl Gateway {
         let sales: Vec<_> = sales.map(|(index, (group, operation))| (index, *group, operation.clone())).collect();
         let encode = |operations| AgreementCommand::Orders(operations).encode();
         let mut results = self.submit_orders(operations, kind::AGREEMENTS, encode, call).await?;
-        // A customer who has moved to another shard meanwhile was not looked for there. Asked again, each order says whether it was done.
+        // The lookup missed any customer who has since moved to another shard. On retry, each operation
+        // reports whether it was applied.
         if has_claims && self.context.router.directory().shards.len() != directory.shards.len() {
             return Err(ServeError::Busy);
         }
@@ -148,14 +150,14 @@ impl Gateway {
         Ok(results)
     }
 
-    /// Loans that are paid out on the decisions that come with them: one command of their shard does both.
+    /// Disburses loans together with their credit decisions. A single shard command does both.
     async fn disburse_decided(&self, loans: Vec<DecidedLoan>, call: &Call) -> Result<Vec<wire::Result>, ServeError> {
         let directory = self.directory_supporting(Behaviour::FOURTH, call).await?;
         let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
         let operations: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
         self.admit(CommandContent::Agreements(&decisions), call).await?;
         if let Err(rejection) = self.admit(CommandContent::Orders(&operations), call).await {
-            // The decision stands, also where the caller may not pay out or a second person has to release the loan.
+            // The decision is recorded even if the caller may not disburse or the loan needs approval.
             self.apply_agreements(decisions, call).await?;
             return Err(rejection);
         }
@@ -168,7 +170,8 @@ impl Gateway {
         results
     }
 
-    /// The places of decisions under an id that another shard than their customer's has: it is unique over all shards.
+    /// Rejects decisions whose id exists on a shard other than their customer's. Decision ids are unique
+    /// across all shards.
     async fn duplicate_decisions(
         &self,
         directory: &Directory,
@@ -196,7 +199,8 @@ impl Gateway {
         Ok(rejections)
     }
 
-    /// What the bank itself decides, on every shard; one that is added later is part of one of them until then.
+    /// Applies bank-wide operations on every shard. A shard added later inherits them from the shard that it
+    /// splits from.
     async fn apply_on_all_shards(
         &self,
         directory: &Directory,
@@ -208,7 +212,7 @@ impl Gateway {
         for operation in operations {
             let per_shard = directory.shards.iter().map(|shard| (GroupId(shard.group), operation.clone()));
             let shard_result = self.submit_orders(per_shard.collect(), kind::AGREEMENTS, encode, call).await?;
-            // A refusal goes before what is done, and what is done now before what was done before.
+            // A rejection takes precedence over success, and `created` over `exists`.
             let worst = shard_result.into_iter().max_by_key(|shard_result| match shard_result.name.as_str() {
                 "exists" => 0,
                 "created" => 1,

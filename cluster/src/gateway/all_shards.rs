@@ -1,4 +1,4 @@
-//! Reads over all shards: each is asked for what it can have, and the answers are joined.
+//! Scatter-gather reads: each shard is queried for the data that it may hold, and the responses are merged.
 
 use super::{Call, Gateway, not_bootstrapped, malformed_response};
 use crate::peer_request::{self, PeerRequest, ShardQuestion};
@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 
 impl Gateway {
-    /// A read of one shard, from its leader, or from any member where the caller said so.
+    /// Reads from a shard's leader, or from any replica if the caller allows that.
     pub(super) async fn read_shard(
         &self,
         group: GroupId,
@@ -38,7 +38,7 @@ impl Gateway {
         Ok(bytes)
     }
 
-    /// The same question to every shard, all at once.
+    /// Sends the same query to all shards concurrently.
     pub(super) fn query_all<'a>(
         &'a self,
         query: &'a ShardQuestion,
@@ -57,7 +57,7 @@ impl Gateway {
         })
     }
 
-    /// What every shard answers, as the message that it is.
+    /// Sends a query to all shards and decodes each response as `M`.
     pub(super) async fn query_all_as<M: Message + Default>(
         &self,
         query: &ShardQuestion,
@@ -69,7 +69,7 @@ impl Gateway {
             .collect()
     }
 
-    /// Which of the ids each shard can have, by their places.
+    /// Groups the indexes of the ids by the shards that may hold them.
     fn indexes_by_shard(&self, ids: &wire::Ids) -> Result<BTreeMap<GroupId, Vec<usize>>, ServeError> {
         let directory = self.context.router.directory();
         let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
@@ -90,7 +90,7 @@ impl Gateway {
         Ok(indexes)
     }
 
-    /// Asks each shard for the accounts that it can have.
+    /// Queries each shard for the accounts that it may hold.
     async fn query_home_shards<M: Message + Default>(
         &self,
         ids: &wire::Ids,
@@ -165,7 +165,8 @@ impl Gateway {
         Ok(wire::Positions { found })
     }
 
-    /// What is reserved for an account from another shard has an id of its own on the payee's; clients know the payer's, and end it by that.
+    /// Replaces the payee-side ids of incoming cross-shard reservations with the payer's ids, which clients
+    /// know and use to post or void them.
     async fn use_payer_ids(
         &self,
         ids: &wire::Ids,
@@ -204,7 +205,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<wire::Transfers, ServeError> {
         let transfers = self.find_transfers(ids.clone(), call).await;
-        // Who asks what became of a customer's payment has looked at the customer.
+        // Looking up a customer's payment counts as access to that customer.
         Self::set_audit_subject(|| match &transfers {
             Ok(transfers) => describe_transfers(&ids, transfers),
             Err(_) => describe_wire_ids("transfer", &ids),
@@ -250,7 +251,7 @@ impl Gateway {
         Ok(wire::LoanDocuments { found: found.map(message).collect() })
     }
 
-    /// The loans and lines of some accounts.
+    /// Returns the loans and credit lines of the given accounts.
     pub(super) async fn loans_of(&self, accounts: &wire::Ids, call: &Call) -> Result<wire::Ids, ServeError> {
         Self::set_audit_subject(|| describe_accounts(accounts));
         let parts = self.query_home_shards::<wire::Ids>(accounts, ShardQuestion::LoansOf, call).await?;
@@ -263,8 +264,8 @@ impl Gateway {
         Ok(ids)
     }
 
-    /// Accounts of all shards, in the order of their stamps. The bank's own are shown with the sum of their parts,
-    /// under the first part's stamp.
+    /// Queries accounts on all shards, in timestamp order. An internal bank account is returned as the sum of
+    /// its parts, with the first part's timestamp.
     pub(super) async fn query_accounts(
         &self,
         mut filter: wire::QueryFilter,
@@ -319,7 +320,7 @@ impl Gateway {
         Ok(wire::Transfers { found: transfers.into_iter().map(found).collect() })
     }
 
-    /// What each ledger adds up to, over all shards.
+    /// Returns the totals of each ledger across all shards.
     pub(crate) async fn trial_balance(&self, call: &Call) -> Result<wire::TrialBalance, ServeError> {
         let mut ledgers: BTreeMap<u32, Vec<wire::LedgerTotals>> = BTreeMap::new();
         for (_group, part) in self.query_all_as::<wire::TrialBalance>(&ShardQuestion::Totals, call).await? {
@@ -334,19 +335,20 @@ impl Gateway {
         Ok(wire::TrialBalance { ledgers: ledgers.collect::<Option<_>>().ok_or_else(malformed_response)? })
     }
 
-    /// The shards that have an account, or a part of it.
+    /// Returns the shards that hold an account or a part of it.
     pub(super) fn home_shards(&self, account: u128) -> Result<Vec<GroupId>, ServeError> {
         let directory = self.context.router.directory();
         let shards: Vec<GroupId> = match home::home(AccountId::new(account)) {
             Home::Slot(slot) => directory.shard_of(slot).into_iter().collect(),
             Home::Everywhere => directory.shards.iter().map(|shard| GroupId(shard.group)).collect(),
-            // No account has such an id: any shard can say so.
+            // No account has such an id, which any shard can confirm.
             Home::Inherited => directory.shards.iter().take(1).map(|shard| GroupId(shard.group)).collect(),
         };
         if shards.is_empty() { Err(not_bootstrapped()) } else { Ok(shards) }
     }
 
-    /// An account's transfers: of one of the bank's own those of all its parts, in the order of their stamps.
+    /// Returns an account's transfers. For an internal bank account, merges those of all its parts in
+    /// timestamp order.
     pub(super) async fn account_transfers(
         &self,
         filter: wire::AccountFilter,
@@ -370,7 +372,7 @@ impl Gateway {
         Ok(wire::Transfers { found })
     }
 
-    /// Whether the caller's grants reach an account; one that is not there, they do not.
+    /// Returns whether the caller's grants cover an account. A scoped grant never covers a missing account.
     pub(super) async fn is_account_in_scope(&self, account: u128, call: &Call) -> Result<bool, ServeError> {
         if self.read_scope(Operation::ReadAccounts).is_none() {
             return Ok(true);
@@ -379,7 +381,7 @@ impl Gateway {
         Ok(self.lookup_accounts(&ids, call).await?.found.iter().any(|found| found.account.is_some()))
     }
 
-    /// The balances of an account after each of its entries; nothing where the caller's grants do not reach it.
+    /// Returns an account's balances after each entry, or nothing if the caller's grants do not cover it.
     pub(super) async fn balances(
         &self,
         filter: wire::AccountFilter,
@@ -394,7 +396,7 @@ impl Gateway {
         peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
 
-    /// Asks the shard of one customer's account.
+    /// Queries the shard of one customer account.
     async fn query_home_shard(
         &self,
         account: u128,
@@ -411,15 +413,15 @@ impl Gateway {
     }
 }
 
-/// Ids that a line of the audit stream names; of the rest the number is.
+/// The maximum number of ids in an audit stream line. The rest are only counted.
 pub(super) const AUDITED_IDS_MAX: usize = 100;
 
-/// What a question names, for the audit stream.
+/// Describes the ids of a query for the audit stream.
 pub(super) fn describe_wire_ids(kind: &str, ids: &wire::Ids) -> String {
     describe_ids(kind, &ids.ids.iter().map(|id| records::wide(Some(*id))).collect::<Vec<_>>())
 }
 
-/// The same of any ids.
+/// Describes a list of ids of any type for the audit stream.
 pub(super) fn describe_ids(kind: &str, ids: &[impl Display]) -> String {
     let text = ids.iter().take(AUDITED_IDS_MAX).map(|id| format!("{kind} {id}"));
     let mut text = text.collect::<Vec<_>>().join(", ");
@@ -442,7 +444,7 @@ pub(super) fn describe_accounts(ids: &wire::Ids) -> String {
     describe_wire_ids("account", ids)
 }
 
-/// In the filter's order, and no more than it asks for.
+/// Applies a filter's order and limit.
 fn order_and_limit<T>(records: &mut Vec<T>, reversed: bool, limit: u32) {
     if reversed {
         records.reverse();
@@ -450,7 +452,7 @@ fn order_and_limit<T>(records: &mut Vec<T>, reversed: bool, limit: u32) {
     records.truncate(usize::try_from(limit).unwrap_or(usize::MAX));
 }
 
-/// The parts of one ledger on all shards as one.
+/// Sums the totals of one ledger across all shards.
 fn sum_totals(parts: &[wire::LedgerTotals]) -> Option<wire::LedgerTotals> {
     let first = parts.first()?;
     let total = |field: fn(&wire::LedgerTotals) -> &String| {
@@ -475,7 +477,7 @@ fn sum_totals(parts: &[wire::LedgerTotals]) -> Option<wire::LedgerTotals> {
     })
 }
 
-/// Two parts of one of the bank's own accounts.
+/// Adds two parts of an internal bank account.
 pub(super) fn sum(one: &wire::Account, other: &wire::Account) -> Result<wire::Account, ServeError> {
     let add = |one: Option<wire::Uint128>, other: Option<wire::Uint128>| {
         let sum = records::wide(one).checked_add(records::wide(other));

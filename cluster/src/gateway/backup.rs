@@ -1,5 +1,5 @@
-//! Takes a snapshot of all shards at one moment; why it is one, `shard/snapshot.rs` says. Before it is given out the shards' parts are
-//! held against each other (`cut.rs`): one that is not of one moment is taken again.
+//! Takes a consistent snapshot of all shards; `shard/snapshot.rs` explains why it is consistent. Before it is
+//! returned, the shards' parts are cross-checked (`cut.rs`), and an inconsistent snapshot is retaken.
 
 use super::clearing_check::{self, Cuts, Imbalances};
 use super::{Call, Gateway, not_bootstrapped, malformed_response};
@@ -14,15 +14,16 @@ use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often it is tried while leaders change, or the directory does.
+/// The maximum number of attempts while leaders or the cluster directory change.
 const ATTEMPTS_MAX: u32 = 10;
-/// For one try, from standing still to going on: a little less than a leader stands still by itself.
+/// The timeout of one attempt, from pause to resume. Slightly shorter than the time after which a leader
+/// resumes on its own.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
-/// Between two tries.
+/// The delay between attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 impl Gateway {
-    /// A snapshot that can be read piece by piece from now on.
+    /// Takes a snapshot that can then be read in chunks.
     pub(super) async fn begin_backup(&self, call: &Call) -> Result<wire::BackupReply, ServeError> {
         let directory = self.context.router.directory();
         if !directory.is_initialised() {
@@ -32,7 +33,7 @@ impl Gateway {
             let reason = "this site is a standby: take backups of the site that it follows";
             return Err(ServeError::Rejected(reason.to_owned()));
         }
-        // A node that its peers refuse says so at once.
+        // Fail fast if this node is rejected by its peers.
         self.context.router.latest_directory(call.deadline).await?;
         let (mut attempts, mut previous_imbalance) = (0, None);
         loop {
@@ -42,12 +43,12 @@ impl Gateway {
                 Err(error) if attempts >= ATTEMPTS_MAX || Instant::now() >= call.deadline => return Err(error),
                 Err(error) => tracing::info!(fault = %error, "the picture for a backup is taken again"),
             }
-            // Steps between shards that had to wait have their turn first.
+            // Let the cross-shard steps that had to wait run first.
             tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
-    /// A piece of one shard's snapshot, from the member that keeps it.
+    /// Reads a chunk of one shard's snapshot from the replica that holds it.
     pub(super) async fn read_backup(
         &self,
         request: wire::BackupPieceRequest,
@@ -64,8 +65,9 @@ impl Gateway {
         peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
 
-    /// A snapshot whose shards add up. Where one does not, in the very way of the one `before`, the books themselves are so:
-    /// that snapshot is the best there is, and its faults are told.
+    /// Takes a snapshot and checks that its shards reconcile. If it has exactly the same imbalance as the
+    /// previous attempt, the ledger itself is unbalanced: the snapshot is then the best available, and is
+    /// returned with its findings.
     async fn take_checked_snapshot(
         &self,
         previous_imbalance: &mut Option<Imbalances>,
@@ -107,7 +109,7 @@ impl Gateway {
             Ok(before)
         };
         let taken = taken.await;
-        // Whatever came of it, they go on.
+        // Resume the shards regardless of the outcome.
         let resumed = run_step(PictureMove::GoOn, Instant::now() + ATTEMPT_TIMEOUT).await;
         let (directory, _) = (taken?, resumed?);
         let stored = DirectoryBackup::read(&directory).map_err(|_| malformed_response())?;
@@ -133,7 +135,7 @@ impl Gateway {
         Ok((reply, cuts))
     }
 
-    /// One move of all shards' leaders, all at once.
+    /// Runs one snapshot step on all shard leaders concurrently.
     pub(super) async fn step_all_shards(
         &self,
         snapshot: u64,
@@ -144,12 +146,12 @@ impl Gateway {
             PeerRequest::Snapshot(wire::PictureRequest { picture: snapshot, r#move: step.into(), offset: 0 });
         let directory = self.context.router.directory();
         let shards = directory.shards.iter().map(|shard| GroupId(shard.group));
-        // Each is asked, also where another one has failed: nobody is left standing still.
+        // Every shard gets the request even if another fails, so that none stays paused.
         let requests = shards.map(|shard| self.context.router.request(shard, &query, deadline));
         join_all(requests).await.into_iter().collect()
     }
 
-    /// The directory as its leader has it.
+    /// Reads the cluster directory from its leader.
     async fn read_leader_directory(&self, deadline: Instant) -> Result<Vec<u8>, ServeError> {
         let mut directory = Vec::new();
         loop {

@@ -1,4 +1,5 @@
-//! Opens a backup's books in memory, without nodes, to check what a snapshot is worth; and gives a backup out to who is in the same process.
+//! Opens a backup's ledger in memory, without nodes, to verify a snapshot. Also serves backups to in-process
+//! callers.
 
 use crate::gateway::Gateway;
 use crate::node::backup::SnapshotSource;
@@ -17,13 +18,14 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tonic::Request;
 
-/// Pages in one piece.
+/// The number of pages per chunk.
 const PAGES_PER_CHUNK: usize = 32;
 
-/// The books of every shard of a snapshot that was taken through this gateway. `knows` is the newest behaviour that this binary has.
+/// Opens every shard's ledger from a snapshot taken through this gateway. `behaviour_max` is the newest
+/// behaviour version that this binary supports.
 ///
 /// # Errors
-/// In words: the snapshot is gone, or its books cannot be opened.
+/// Returns an error message if the snapshot no longer exists or its ledger cannot be opened.
 pub async fn open_in_memory(
     gateway: &Gateway,
     snapshot: &wire::BackupReply,

@@ -1,5 +1,5 @@
-//! The gRPC service `Batches`: the registry of payment files, which the directory keeps, and what payers wrote in them, which lies on
-//! every node.
+//! The `Batches` gRPC service: the payment file registry, which the cluster directory stores, and the payers'
+//! texts from those files, which are stored on every node.
 
 use super::reading_scope::ReadingScope;
 use super::{Call, Gateway, not_bootstrapped, status, malformed_response};
@@ -19,15 +19,15 @@ use tonic::{Request, Response, Status};
 
 type RpcReply<T> = Result<Response<T>, Status>;
 
-/// What is for nobody whose role has some ledgers alone.
+/// Describes a resource that no role limited to some ledgers may access.
 const DAILY_STANDING_INSTRUCTIONS: &str = "a day's standing instructions, which are of all ledgers";
 
-/// How much of payment files somebody sees.
+/// How much of the payment files a caller may see.
 enum FileVisibility {
     All,
-    /// Those of some ledgers.
+    /// Only the files of some ledgers.
     Scoped(Box<ReadingScope>),
-    /// That they are there, and what they wait for.
+    /// Only that the files exist and what they are waiting for.
     NamesOnly,
 }
 
@@ -141,8 +141,8 @@ impl Batches for Gateway {
 }
 
 impl Gateway {
-    /// A file that comes to more than who submits it may move alone waits for its release, whatever the rules of the submitting side say. A standing
-    /// instruction cannot wait, and is refused.
+    /// Requires approval for a file above the submitter's limit, regardless of the submitting side's rules. A
+    /// standing instruction above the limit cannot wait for approval and is rejected.
     fn apply_amount_limit(&self, mut command: BatchOrder) -> Result<BatchOrder, ServeError> {
         let (directory, caller) = (self.context.router.directory(), Caller::current());
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
@@ -151,12 +151,13 @@ impl Gateway {
             return Ok(command);
         };
         let exceeds_limit = |ledger: LedgerCode, amount: Amount| {
-            // By what else was submitted for the day the registry judges, in its log. What is of a ledger that the role does not have, it refuses.
+            // The registry checks the day's other submissions in its log, and rejects ledgers outside the
+            // role's scope.
             needs_approval(permissions, ledger, amount.get(), amount.get())
         };
         match &mut command {
             BatchOrder::Enter(file) if !is_standing(file) => {
-                // Of several currencies there is no sum.
+                // A file with several currencies has no total.
                 let sum = if file.ledger.is_zero() { Amount::MAX } else { file.sum };
                 file.needs_release |= exceeds_limit(file.ledger, sum);
             }
@@ -178,7 +179,8 @@ impl Gateway {
         Ok(command)
     }
 
-    /// Whether the caller's ledgers reach what an order names. Of the others the registry judges what they say themselves.
+    /// Checks that the caller's ledger scope covers the file that a command refers to. The registry checks
+    /// the other commands by their own content.
     async fn check_ledger_scope(&self, command: &BatchOrder, call: &Call) -> Result<(), ServeError> {
         let operation = file_operation(command);
         match command {
@@ -198,9 +200,10 @@ impl Gateway {
         }
     }
 
-    /// Whether the caller's ledgers reach a payment file.
+    /// Checks that the caller's ledger scope covers a payment file.
     ///
-    /// Limits: the registry knows no file that is about to be submitted, and no texts of standing instructions. These are anybody's who has the role.
+    /// Limits: the registry does not know files that are about to be submitted, or the texts of standing
+    /// instructions. Any caller with the role may change those.
     async fn check_file_scope(
         &self,
         operation: Operation,
@@ -230,8 +233,8 @@ impl Gateway {
         Ok(file.filter(|file| file.key == key))
     }
 
-    /// Whether the caller may see a payment file, by its currency. What is none of the registry's, such as texts of a standing instruction, is seen
-    /// by who sees all.
+    /// Returns whether the caller may see a payment file, based on its currency. Data outside the registry,
+    /// such as the texts of a standing instruction, is only visible to unscoped callers.
     async fn is_file_visible(&self, key: Option<wire::Uint128>, call: &Call) -> Result<bool, ServeError> {
         let Some(scope) = self.read_scope(Operation::ReadTransfers) else { return Ok(true) };
         Ok(self.registered_file(key, call).await?.is_some_and(|file| scope.allows_file(file.ledger)))
@@ -243,7 +246,8 @@ impl Gateway {
         directory.access.mode() != Mode::Closed || directory.access.authorize(principal.as_ref(), operation).is_ok()
     }
 
-    /// How much of payment files the caller sees. Who closes days hears which are due, and nothing of what is in them.
+    /// Returns how much of the payment files the caller may see. A caller who closes days sees which files
+    /// are due, but not their content.
     fn file_visibility(&self) -> Result<FileVisibility, ServeError> {
         if !self.has_role_for(Operation::ReadFiles) && self.has_role_for(Operation::CloseDay) {
             self.authorize_current(Operation::CloseDay)?;
@@ -255,7 +259,7 @@ impl Gateway {
             .map_or(FileVisibility::All, |scope| FileVisibility::Scoped(Box::new(scope))))
     }
 
-    /// A page of files. What is left out makes it no shorter: a short one is the last.
+    /// Returns a page of files. Filtering does not shorten a page, so a short page is the last one.
     async fn list_files(
         &self,
         mut query: wire::BatchQuery,
@@ -293,7 +297,8 @@ impl Gateway {
         if let (true, FileVisibility::Scoped(scope)) = (query.of_day, &visibility)
             && !scope.allows_file(0)
         {
-            // A day's file is made of all that falls on it: who closes the day hears whether anything does.
+            // A day's file contains every instruction due that day, so a caller who closes the day only
+            // learns whether any is due.
             if !self.has_role_for(Operation::CloseDay) {
                 return Err(scope.out_of_scope(DAILY_STANDING_INSTRUCTIONS));
             }
@@ -312,7 +317,7 @@ impl Gateway {
                 FileVisibility::All => {}
                 FileVisibility::Scoped(scope) => page.instructions.retain(|one| scope.allows(one.ledger, 0)),
                 FileVisibility::NamesOnly => {
-                    // That something falls on the day that has begun is all that is told.
+                    // Only reveal whether an instruction is due on the current day.
                     let is_due = query.of_day && !page.instructions.is_empty();
                     let next_on = if is_due { Some(page.begun) } else { page.next_on };
                     return Ok(wire::StandingList { instructions: Vec::new(), next_on, ..page });
@@ -338,7 +343,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<wire::BatchList, ServeError> {
         let list = self.list_files(query, call).await?;
-        // Where a day is being closed, the shards that are not there yet say what the day is.
+        // While a day is being closed, the shards that are still behind determine the business date.
         let mut business_date = None;
         for (_group, response) in self.query_all(&ShardQuestion::BusinessDate, call).await? {
             if response.is_empty() {

@@ -1,4 +1,4 @@
-//! Which operation a call is, where its name alone says so.
+//! Maps a call to its operation, where the call's name is enough to determine it.
 
 use super::rest::routes::{ROUTES, Route};
 use axum::http::Method;
@@ -7,9 +7,9 @@ use fen_json::report::Report;
 
 pub(crate) use super::rest::routes::CallAccess;
 
-/// What a call asks for, and its name for people: `Ledger/CreateTransfers`, or the route.
+/// Returns a call's operation and its display name: `Ledger/CreateTransfers`, or the route.
 pub(crate) fn classify<'a>(method: &Method, path: &'a str, matched: Option<&'a str>) -> (CallAccess, &'a str) {
-    // Whether a node serves, and which calls it has, is for everybody who is let in.
+    // Health checks and reflection are open to every authenticated caller.
     if path.starts_with("/grpc.health.") || path.starts_with("/grpc.reflection.") {
         return (CallAccess::Unrestricted, path);
     }
@@ -19,7 +19,7 @@ pub(crate) fn classify<'a>(method: &Method, path: &'a str, matched: Option<&'a s
     }
 }
 
-/// By the names in `fen.proto`.
+/// Classifies a gRPC call by its name in `fen.proto`.
 fn classify_grpc(call: &str) -> CallAccess {
     use Operation as Op;
     CallAccess::Operation(match call {
@@ -40,7 +40,7 @@ fn classify_grpc(call: &str) -> CallAccess {
         | "Cluster/AddShard"
         | "Cluster/Access"
         | "Batches/Order"
-        // Who closes days sees which files are due, and no more of them.
+        // A caller who closes days sees which files are due, and nothing more.
         | "Batches/List"
         | "Batches/Standing" => return CallAccess::ByContent,
         "Ledger/LookupAccounts"
@@ -81,11 +81,11 @@ fn classify_grpc(call: &str) -> CallAccess {
     })
 }
 
-/// By the routes of REST; what goes through a command of `fen exec` is judged as that.
+/// Classifies a REST call by its route. A route that runs a `fen exec` command is authorised as that command.
 fn classify_rest(method: &Method, path: &str) -> CallAccess {
     let method = if *method == Method::HEAD { &Method::GET } else { method };
     let is_match = |route: &&Route| route.path == path && method.as_str().eq_ignore_ascii_case(route.method);
-    // A path that has no such method is answered so, and by nothing else.
+    // For a known path with an unsupported method, the only response is that the method is not allowed.
     let route = ROUTES.iter().find(is_match).or_else(|| ROUTES.iter().find(|route| route.path == path));
     let is_report = || Report::ROUTES.iter().any(|report| report.path == path);
     route.map_or(if is_report() { CallAccess::ByContent } else { CallAccess::Unknown }, |route| route.access)
@@ -95,7 +95,7 @@ fn classify_rest(method: &Method, path: &str) -> CallAccess {
 mod tests {
     use super::*;
 
-    /// A call that is served and has no place in the tables would not be served once grants are in force.
+    /// A call that is missing from the tables would stop being served once grants are enforced.
     #[test]
     fn every_served_call_is_classified() {
         let (mut service, mut calls) = (String::new(), 0);

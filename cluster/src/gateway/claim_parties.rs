@@ -1,8 +1,9 @@
-//! Who hands on a part of a claim or gets one, and has his account on another shard than the claim: whether he may, his own shard knows, which is
-//! asked here. Of whom it serves itself, the claim's shard knows.
+//! Checks the parties to a transfer of part of a claim whose accounts are on a different shard from the
+//! claim. Only a party's own shard knows whether they are eligible, so it is queried here. The claim's shard
+//! checks its own customers.
 //!
-//! **Limits.** What changes between question and order is not seen. Who passes a part on with recourse promises to pay: the limits and rules that
-//! such a promise is held against on one shard are not looked up.
+//! **Limits.** Changes between the query and the operation are not detected. A transfer with recourse is a
+//! promise to pay, but the limits and rules that apply to such a promise within one shard are not checked.
 
 use super::receivables::{new_holder, receivable_of};
 use super::{Call, Gateway, malformed_response};
@@ -22,20 +23,20 @@ use futures_util::future::try_join;
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What is agreed with holders of accounts, by the accounts.
+/// The agreements with account holders, by account.
 struct Parties {
     agreements: BTreeMap<AccountId, AgreementsResponse>,
     dormant: BTreeSet<AccountId>,
 }
 
 impl Parties {
-    /// The state of somebody who may not do everything.
+    /// Returns the customer's state if it restricts them.
     fn restriction(&self, account: AccountId) -> Option<&str> {
         let customer = self.agreements.get(&account)?.customer.as_ref()?;
         Some(customer.state.as_str()).filter(|state| *state != CustomerState::Active.name())
     }
 
-    /// Why an order is not done, in the order in which one shard checks it.
+    /// Returns the reason to reject an operation, checking in the same order as a single shard does.
     fn rejection(&self, operation: &ReceivableOrder) -> Option<Status> {
         let recipient = new_holder(operation)?;
         if self.restriction(recipient) == Some(CustomerState::Closed.name()) {
@@ -54,7 +55,7 @@ impl Parties {
     }
 }
 
-/// Whether a sale takes another one back, as [`fen_book::reversal`] says.
+/// Returns whether a sale reverses another one, as defined by [`fen_book::reversal`].
 fn is_reversal_of(operation: &ReceivableOrder, sale: &AssignmentResponse) -> bool {
     let ReceivableAction::Sell { passing: assignment, price } = &operation.act else { return false };
     let is_opposite = sale.how == "sold"
@@ -68,7 +69,7 @@ fn is_reversal_of(operation: &ReceivableOrder, sale: &AssignmentResponse) -> boo
     })
 }
 
-/// Documents, each by the account that it is about.
+/// Parses documents and indexes them by their account.
 fn by_account<T: DeserializeOwned>(
     found: Vec<Vec<Option<String>>>,
     account: impl Fn(&T) -> &String,
@@ -82,7 +83,8 @@ fn by_account<T: DeserializeOwned>(
 }
 
 impl Gateway {
-    /// The places of orders about claims that are not done, as somebody may not hand on or get a part, and why.
+    /// Returns the indexes and statuses of claim operations that are rejected because a party may not
+    /// transfer or receive a part.
     pub(super) async fn rejections_by_parties(
         &self,
         directory: &Directory,
@@ -134,8 +136,8 @@ impl Gateway {
         })
     }
 
-    /// Whether an order is done although somebody may not hand on a part: a known one is answered as before, and it is the bank that takes a
-    /// sale back.
+    /// Returns whether an operation proceeds although a party is restricted: a known operation gets its
+    /// original response, and the reversal of a sale is made by the bank.
     async fn is_exempt(
         &self,
         operation: &ReceivableOrder,

@@ -1,12 +1,12 @@
-//! That money between shards is nowhere lost and nowhere twice: the parts of every clearing account net to nothing, and
-//! the transfers that were settled on one side are those that arrived on the other.
+//! Verifies that no money is lost or duplicated between shards: the parts of every clearing account net to
+//! zero, and the transfers settled on one side are exactly those that arrived on the other.
 //!
-//! For some milliseconds no shard takes a step that another one asks for, as for a backup (`shard/snapshot.rs`): what each has then is
-//! held against the others. Payments go on. How far each clearing account was added up is kept, so it takes no longer where
-//! history is long.
+//! For a few milliseconds all shards pause cross-shard steps, as for a backup (`shard/snapshot.rs`), and
+//! their states at that cut are compared. Payments continue. Each clearing account's running total is cached,
+//! so the check does not slow down as history grows.
 //!
-//! Where a shard's leader is of an earlier release, the shards are asked twice instead. A clearing account's posted sums never
-//! fall, so what was the same both times was so all the while between.
+//! If a shard's leader runs an earlier release, the shards are read twice instead. The posted sums of a
+//! clearing account never decrease, so a value that is equal in both reads was constant in between.
 
 use super::clearing_check::{Cuts, AppliedSteps};
 use super::{Call, Gateway};
@@ -22,26 +22,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Between two rounds.
+/// The delay between two attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
-/// For so long money may go on moving between shards.
+/// Maximum number of rounds to wait for cross-shard traffic to stop.
 const ROUNDS_MAX: u32 = 20;
-/// How often a moment of all shards is tried while leaders change.
+/// Maximum number of attempts at a consistent cut of all shards while leaders change.
 const CUT_ATTEMPTS_MAX: u32 = 5;
-/// How long a moment may take, from standing still to going on.
+/// Time limit for a consistent cut, from pausing the shards to resuming them.
 const CUT_TIMEOUT: Duration = Duration::from_secs(4);
-/// So many transfers are named that only one side has.
+/// Maximum number of one-sided transfers to report.
 const REPORTED_MAX: usize = 5;
 
 type Parts = Vec<(GroupId, wire::ClearingPart)>;
 
 impl Gateway {
-    /// How many transfers between shards are settled, and what is wrong.
+    /// Returns the number of settled cross-shard transfers and the discrepancies found.
     pub(super) async fn verify_clearing(&self, call: &Call) -> (u64, Vec<String>) {
         let sum_failed = |error: &ServeError| {
             (0, vec![format!("money between shards could not be added up, verify again: {error}")])
         };
-        // History is walked before anybody stands still; then only what is new is left.
+        // Scan history before pausing any shard, so that only new records remain for the pause.
         let first = match self.clearing_parts(call).await {
             Ok(first) => first,
             Err(error) => return sum_failed(&error),
@@ -65,7 +65,8 @@ impl Gateway {
         (count, imbalances.into_iter().map(|(_, error)| error).chain(descriptions).collect())
     }
 
-    /// What each shard has while none takes a step that another one asks for, and which of the steps that are due were taken.
+    /// Takes a consistent cut while cross-shard steps are paused. Returns each shard's part and which of the
+    /// pending steps were already applied.
     async fn consistent_cut(&self, call: &Call) -> Result<(Parts, AppliedSteps), ServeError> {
         let cut_id = crate::node::identity::random_id();
         let cut_deadline = call.deadline.min(Instant::now() + CUT_TIMEOUT);
@@ -94,7 +95,7 @@ impl Gateway {
                     return (0, vec![format!("money between shards could not be added up: {error}")]);
                 }
             };
-            // Time goes on where nothing else does.
+            // The cut's clock advances even when nothing else changes, so exclude it from the comparison.
             for (_, part) in &mut current {
                 part.cut = None;
             }
@@ -121,7 +122,8 @@ impl Gateway {
         responses.into_iter().map(part).collect()
     }
 
-    /// Names transfers of some clearing accounts that only one side has, as far as the latest ones tell.
+    /// Describes transfers of the given clearing accounts that exist on only one side, based on the most
+    /// recent records.
     async fn describe_one_sided(&self, parts: &Parts, accounts: BTreeSet<u128>, call: &Call) -> Vec<String> {
         let mut descriptions = Vec::new();
         for account in accounts {
@@ -139,7 +141,8 @@ impl Gateway {
             let pages =
                 responses.into_iter().filter_map(|(_, response)| peer_request::decode_message::<wire::Transfers>(response).ok());
             let candidates = find_one_sided(account, &pages.collect::<Vec<_>>(), parts);
-            // The sides have their records at different times, so the other one may be older than all that was looked at.
+            // The two sides record a transfer at different times, so its counterpart may be older than the
+            // scanned records.
             let ids = candidates.iter().take(EVENTS_MAX).filter_map(|candidate| records::halves(candidate.leg)).collect();
             let query = ShardQuestion::Transfers(wire::Ids { ids });
             let Ok(responses) = self.query_all(&query, call).await else { continue };
@@ -154,17 +157,17 @@ impl Gateway {
     }
 }
 
-/// A transfer that one side has, and the other one does not seem to.
+/// A transfer that exists on one side and appears to be missing on the other.
 struct OneSidedTransfer {
-    /// The id under which it arrives; one side's record of a payment bears it, too.
+    /// The id of the arriving leg. The payer's record of a payment has the same id.
     leg: u128,
-    /// Whether it was credited, and its debit is missing.
+    /// Whether the credit exists and the debit is missing.
     has_arrived: bool,
     message: String,
 }
 
 impl OneSidedTransfer {
-    /// Whether the other side's record is among these.
+    /// Returns whether `found` contains the other side's record.
     fn has_counterpart_in(&self, account: u128, found: &[wire::Transfer]) -> bool {
         found.iter().any(|record| {
             let other = if self.has_arrived { record.credit_account_id } else { record.debit_account_id };
@@ -173,7 +176,7 @@ impl OneSidedTransfer {
     }
 }
 
-/// The transfers of a clearing account that were debited and never credited, or the other way round.
+/// Returns the transfers of a clearing account that were debited but never credited, or vice versa.
 fn find_one_sided(account: u128, pages: &[wire::Transfers], parts: &Parts) -> Vec<OneSidedTransfer> {
     let (source, target) = shard_pair(account);
     let (mut sent, mut arrived) = (BTreeMap::new(), BTreeMap::new());
@@ -181,7 +184,7 @@ fn find_one_sided(account: u128, pages: &[wire::Transfers], parts: &Parts) -> Ve
     for page in pages {
         let records = || page.found.iter().filter_map(|found| found.transfer.as_ref());
         if page.found.len() >= EVENTS_MAX {
-            // Of what is older, this side is not known.
+            // The page is full, so this side's older records are unknown.
             oldest = oldest.max(records().map(|record| record.timestamp).min().unwrap_or(0));
         }
         for record in records() {
@@ -233,8 +236,9 @@ fn format_time(timestamp: u64) -> String {
     time.map_or_else(|_| timestamp.to_string(), |time| time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string())
 }
 
-/// Holds the sides of every clearing account against each other. `taken` has the steps that one side waits to hear of. Says how many
-/// transfers were settled, and what is wrong with which account.
+/// Reconciles the two sides of every clearing account. `applied_steps` holds the steps that were applied on
+/// one side but not yet acknowledged to the other. Returns the number of settled transfers and the
+/// discrepancies per account.
 fn reconcile(parts: &Parts, applied_steps: &AppliedSteps) -> (u64, Vec<(u128, String)>) {
     #[derive(Default)]
     struct Sides {

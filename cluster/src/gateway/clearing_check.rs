@@ -1,9 +1,9 @@
-//! Holds what several shards have of money between them against each other, each as it was at a moment of its own: in a
-//! backup's snapshots, or in the books while no shard takes a step that another one asks for.
+//! Compares the clearing balances of several shards, each captured at its own point in time: in a backup's
+//! snapshots, or in the live ledger while cross-shard steps are paused.
 //!
-//! Each transfer that crosses is posted against a clearing account on both sides. Where all shards are of one moment, what
-//! the sources have posted is what the targets have posted, but for the steps that one side has taken and the other one
-//! has yet to hear of: those are looked up on the other side, as of its own moment.
+//! Each cross-shard transfer is posted against a clearing account on both sides. In a consistent cut, the
+//! sources and targets have posted the same amounts, except for steps that one side has applied and the other
+//! has not yet learned of. Those are looked up on the other side, as of that side's cut.
 
 use super::{Call, Gateway};
 use crate::peer_request::{self, PeerRequest, ShardQuestion};
@@ -15,17 +15,19 @@ use fen_book::{AccountId, EVENTS_MAX};
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
 
-/// A clearing account whose sides do not agree: what was sent from the one and what arrived on the other.
+/// The clearing accounts whose sides disagree, with the amount sent by one and the amount received by the
+/// other.
 pub(super) type Imbalances = BTreeMap<u128, (u128, u128)>;
 
-/// The records by which steps were taken on the other side, and their amounts.
+/// The records that applied steps on the other side, with their amounts.
 pub(super) type AppliedSteps = BTreeMap<u128, u128>;
 
-/// What each shard has, by its number.
+/// Each shard's cut, by group id.
 pub(super) type Cuts = Vec<(GroupId, wire::PictureCut)>;
 
 impl Gateway {
-    /// The clearing accounts that do not add up; `None` where a shard's leader is of a release that does not tell.
+    /// Returns the clearing accounts that do not balance, or `None` if a shard's leader runs a release that
+    /// does not report cuts.
     pub(super) async fn compare_cuts(&self, cuts: &Cuts, call: &Call) -> Result<Option<Imbalances>, ServeError> {
         if cuts.iter().any(|(_, cut)| cut.clock == 0) {
             return Ok(None);
@@ -33,7 +35,7 @@ impl Gateway {
         Ok(Some(find_imbalances(cuts, &self.applied_steps(cuts, call).await?)))
     }
 
-    /// Which steps were taken that the asking side had not heard of.
+    /// Returns the steps that were applied but not yet acknowledged to the requesting side.
     pub(super) async fn applied_steps(&self, cuts: &Cuts, call: &Call) -> Result<AppliedSteps, ServeError> {
         let steps = || cuts.iter().flat_map(|(_, cut)| &cut.steps);
         let record_ids: Vec<wire::Uint128> = steps().filter_map(|step| step.record).collect();
@@ -43,7 +45,7 @@ impl Gateway {
                 let request = PeerRequest::Read(ShardQuestion::Transfers(wire::Ids { ids: ids.to_vec() }));
                 let response = self.context.router.request(*group, &request, call.deadline).await?;
                 let found: wire::Transfers = peer_request::decode_message(response.bytes).map_err(ServeError::Unavailable)?;
-                // A payment has one id on both sides; the payee's is what was taken.
+                // A payment has the same id on both sides. The payee's record is the applied step.
                 let is_leg = |record: &wire::Transfer| {
                     is_clearing(AccountId::new(records::wide(record.debit_account_id)))
                 };
@@ -69,9 +71,9 @@ fn find_imbalances(cuts: &Cuts, applied: &AppliedSteps) -> Imbalances {
     for step in cuts.iter().flat_map(|(_, cut)| &cut.steps) {
         let applied_amount = applied.get(&records::wide(step.record)).copied();
         match (step.posted, applied_amount) {
-            // Arrived, and not posted yet by the source.
+            // Arrived at the target, but not yet posted by the source.
             (None, Some(amount)) => add(step.account, amount, 0),
-            // Posted by the source, and not yet by the target.
+            // Posted by the source, but not yet by the target.
             (Some(posted), None) => add(step.account, 0, records::wide(Some(posted))),
             (None, None) | (Some(_), Some(_)) => {}
         }
@@ -80,7 +82,7 @@ fn find_imbalances(cuts: &Cuts, applied: &AppliedSteps) -> Imbalances {
     sides
 }
 
-/// In words, for people.
+/// Formats the imbalances as human-readable messages.
 pub(super) fn describe_imbalances(imbalances: &Imbalances) -> Vec<String> {
     let describe = |(account, (sent, arrived)): (&u128, &(u128, u128))| {
         let (source, target) = shard_pair(*account);
@@ -122,13 +124,13 @@ mod tests {
         };
         let target = || cut(0, 77, Vec::new());
         assert!(check(cut(77, 0, Vec::new()), target(), &[]).is_empty());
-        // The leg is there and the source waits for its word; or it has heard of none yet.
+        // The leg has arrived and the source awaits the acknowledgement, or the leg has not arrived yet.
         assert!(check(cut(70, 0, vec![step(5, 0)]), target(), &[(5, 7)]).is_empty());
         assert!(check(cut(77, 0, vec![step(5, 0)]), target(), &[]).is_empty());
-        // The end of a reservation is on its way.
+        // The post of a reservation is in flight.
         assert!(check(cut(80, 0, vec![step(6, 3)]), target(), &[]).is_empty());
         assert!(check(cut(77, 0, vec![step(6, 3)]), target(), &[(6, 3)]).is_empty());
-        // A credit without its debit.
+        // A credit without a matching debit.
         let found = check(cut(0, 0, Vec::new()), target(), &[]);
         assert!(found[0].contains("shard 1 has sent 0 to shard 2, where 77 has arrived"), "{found:?}");
     }

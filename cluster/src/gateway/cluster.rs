@@ -1,4 +1,4 @@
-//! The gRPC service `Cluster`: how the cluster stands, and changes of it.
+//! The `Cluster` gRPC service: cluster status and administration.
 
 use super::{Call, Gateway, TIMEOUT_MAX, status};
 use crate::peer_request::ShardQuestion;
@@ -87,7 +87,7 @@ impl Cluster for Gateway {
     }
 
     async fn verify(&self, _request: Request<wire::VerifyRequest>) -> RpcReply<wire::VerifyReply> {
-        // Adding up a large book takes its time, whatever the caller's usual patience is.
+        // Auditing a large book is slow, so ignore the caller's usual timeout.
         let call = Call::with_timeout(Some(TIMEOUT_MAX), false);
         Ok(Response::new(Self::verify(self, &call).await.map_err(status)?))
     }
@@ -102,7 +102,8 @@ impl Cluster for Gateway {
     }
 
     async fn archive(&self, request: Request<wire::ArchiveRequest>) -> RpcReply<wire::ArchiveReply> {
-        // Copying takes its time; what is not done within the call goes on, and the next call tells of it.
+        // Copying is slow. Work that does not finish within this call continues, and the next call reports
+        // it.
         let call = Call::with_timeout(Some(TIMEOUT_MAX), false);
         let query = ShardQuestion::Archive(request.into_inner());
         Ok(Response::new(Self::archive(self, &query, &call).await))
@@ -168,7 +169,7 @@ impl Cluster for Gateway {
     }
 
     async fn begin_backup(&self, _request: Request<wire::BackupRequest>) -> RpcReply<wire::BackupReply> {
-        // The checkpoints of a large book take their time; asked again, they are nearly there.
+        // Checkpointing a large book is slow. A retry finds the checkpoints nearly finished.
         let call = Call::with_timeout(Some(TIMEOUT_MAX), false);
         Ok(Response::new(Self::begin_backup(self, &call).await.map_err(status)?))
     }
@@ -202,7 +203,7 @@ impl Gateway {
         Ok(Response::new(wire::ChangeReply {}))
     }
 
-    /// An order of an operator, for the console's events.
+    /// Records an operator's action in the console's event list.
     pub(super) fn record_operator_action(&self, action: &str) {
         let caller = Caller::current();
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
@@ -210,7 +211,7 @@ impl Gateway {
         self.context.router.recent().record(EventKind::Order, text);
     }
 
-    /// Whether the nodes that are to have a part in it are there.
+    /// Checks that the nodes involved in a change are reachable.
     pub(super) async fn check_change(&self, change: &DirectoryChange, call: &Call) -> Result<(), ServeError> {
         let (context, deadline) = (&self.context, call.deadline);
         match change {

@@ -1,7 +1,9 @@
-//! The console on a node: it asks the node's own services, over connections in memory, as the person who is logged in.
+//! Hosts the console on a node. The console calls the node's own services over in-memory connections, as the
+//! logged-in user.
 //!
-//! So what the console does passes the same check as gRPC and REST, and stands in the audit stream alike. Every request of a
-//! browser has a connection of its own, which says who is at its other end as one over the network does.
+//! Console actions therefore pass the same authorisation as gRPC and REST, and appear in the audit stream in
+//! the same way. Each browser request gets its own connection, which carries the peer's identity as a network
+//! connection does.
 
 use super::admission::{Peer, PresentedCredential, authenticate};
 use crate::error::ServeError;
@@ -31,33 +33,33 @@ use tokio::time::Instant;
 use tonic::codegen::Service as _;
 use tonic::transport::{Channel, Endpoint};
 
-/// What a connection in memory holds on its way.
+/// The buffer size of an in-memory connection.
 const PIPE_BYTES: usize = 256 << 10;
-/// As over the network: a statement's page comes in one piece.
+/// The HTTP/2 window, the same as on the network, so that a statement page arrives without stalling.
 const WINDOW_BYTES: u32 = 4 << 20;
-/// How long a page waits for its answer.
+/// Timeout for the requests of a page.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// What was put together so lately is shown again: many may watch.
+/// How long a cluster report is cached, because many users may be watching.
 const REPORT_TTL: Duration = Duration::from_millis(300);
-/// How long the directory may take to say what is under way.
+/// Timeout for fetching the cluster directory's plan of ongoing changes.
 const PLAN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Which of the node's addresses a browser called.
+/// The listener on which a browser's request arrived.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum ListenerKind {
-    /// The clients': the connection may say who it is.
+    /// The client listener, where the connection can identify the caller.
     Clients {
-        /// Whether by TLS.
+        /// Whether the listener uses TLS.
         is_secure: bool,
     },
-    /// The browsers' own, on loopback: only a link or a token says who it is.
+    /// The browser listener on loopback, where only a login link or token identifies the caller.
     Browsers,
 }
 
-/// See the module.
+/// The console's host on a node. See the module documentation.
 pub(crate) struct NodeHost {
     context: Arc<NodeContext>,
-    /// What clients call, with the check of who may.
+    /// The client-facing services, including authorisation.
     services: Router,
     listener_kind: ListenerKind,
     cached_report: Mutex<Option<(Instant, ClusterReport)>>,
@@ -68,7 +70,7 @@ impl NodeHost {
         Self { context, services, listener_kind, cached_report: Mutex::default() }
     }
 
-    /// By what a connection to the services says who is there.
+    /// Builds the peer identity and headers that authenticate a connection to the services.
     fn credentials_for(&self, connection: &Extensions, proof: Credential<'_>) -> Result<(Peer, HeaderMap), String> {
         let peer = connection.get::<Peer>();
         let from = peer.map_or(IpAddr::V4(Ipv4Addr::LOCALHOST), |peer| peer.from);
@@ -91,7 +93,7 @@ impl NodeHost {
         Ok((Peer { from, credential }, headers))
     }
 
-    /// A client of the services, as this person.
+    /// Creates a client of the services that acts as the given user.
     fn client(&self, peer: Peer, headers: HeaderMap) -> Client {
         let services = self.services.clone();
         let connect = tower::service_fn(move |_address: Uri| {
@@ -133,7 +135,7 @@ impl NodeHost {
     }
 }
 
-/// A node of an earlier release answers, and makes no report.
+/// Extracts a node's status from its report. A node of an earlier release responds without a report.
 fn status_from_report(node: u64, report: &Result<Option<NodeReport>, ServeError>) -> Result<NodeStatusResponse, String> {
     match report {
         Ok(Some(report)) => Ok((report.status.clone().unwrap_or_default(), report.health.clone())),
@@ -142,7 +144,7 @@ fn status_from_report(node: u64, report: &Result<Option<NodeReport>, ServeError>
     }
 }
 
-/// Serves one connection in memory until its client is gone.
+/// Serves one in-memory connection until its client disconnects.
 async fn serve(stream: DuplexStream, services: Router, peer: Peer, headers: HeaderMap) {
     let calls = service_fn(move |mut request: hyper::Request<Incoming>| {
         let mut services = services.clone();
@@ -154,7 +156,7 @@ async fn serve(stream: DuplexStream, services: Router, peer: Peer, headers: Head
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES)
         .serve_connection(TokioIo::new(stream), calls);
-    // It ends when the page is made, in whatever order.
+    // The connection closes once the page is rendered, cleanly or not.
     let _result = serving.await;
 }
 
@@ -164,7 +166,7 @@ impl Host for NodeHost {
         let caller = authenticate(&self.context, Some(&peer), &headers).map_err(|rejection| rejection.reason)?;
         let directory = self.context.router.directory();
         let permissions = match (directory.access.mode(), &caller.principal) {
-            // What is only watched is done, and so it is offered.
+            // Watched mode does not block any action, so the console offers all of them.
             (Mode::Open | Mode::Watched, _) => all_permissions(),
             (Mode::Closed, Some(principal)) => directory.access.permissions(principal),
             (Mode::Closed, None) => {
@@ -210,7 +212,7 @@ impl Host for NodeHost {
 
     fn cluster_report(&self) -> BoxFuture<'_, Option<ClusterReport>> {
         Box::pin(async {
-            // Who asks meanwhile waits, and sees the same.
+            // Concurrent callers wait on the lock and share the result.
             let mut cache = self.cached_report.lock().await;
             match &*cache {
                 Some((created_at, cached)) if created_at.elapsed() < REPORT_TTL => Some(cached.clone()),

@@ -1,5 +1,5 @@
-//! Transfers that crossed, as their clients know them: from payer to payee. A payment's record tells that by itself; of what was reserved,
-//! the reservation on the source and the leg on the target are put together.
+//! Presents cross-shard transfers as clients see them: from payer to payee. A payment's record is sufficient
+//! by itself; for a reserved transfer, the reservation on the source is merged with the leg on the target.
 
 use crate::peer_request::{self, PeerRequest, ShardQuestion};
 use crate::error::ServeError;
@@ -23,7 +23,7 @@ fn malformed_response() -> ServeError {
     ServeError::Unavailable("a shard's answer cannot be read".to_owned())
 }
 
-/// The same question to every shard, at once.
+/// Sends the same request to all shards concurrently.
 pub(super) async fn broadcast(
     router: &Router,
     request: &PeerRequest,
@@ -53,7 +53,7 @@ pub(super) async fn broadcast(
     Ok(responses)
 }
 
-/// Records by id, wherever they lie, as they lie.
+/// Looks up records by id on all shards and returns them as stored.
 async fn lookup_records(
     router: &Router,
     ids: &[TransferId],
@@ -74,15 +74,15 @@ async fn lookup_records(
         for (slot, part) in found.iter_mut().zip(part.found) {
             let Some(message) = part.transfer.filter(|_| slot.is_none()) else { continue };
             let record = records::transfer(&message).map_err(ServeError::Unavailable)?;
-            // The payer's shard tells of a payment, once it has heard that the payee has it.
+            // A payment is reported by the payer's shard, once the payee's shard has acknowledged it.
             *slot = Some(record).filter(|record| !record.flags.contains(TransferFlags::FROM_ELSEWHERE));
         }
     }
     Ok(found)
 }
 
-/// Transfers by id. One that crossed is shown once its payee has it, from payer to payee; one that was refused, or is
-/// not decided yet, is not shown.
+/// Looks up transfers by id. A cross-shard transfer is returned, from payer to payee, once the payee has
+/// received it. Rejected and undecided ones are not returned.
 pub(super) async fn lookup_transfers(
     router: &Router,
     ids: &[TransferId],
@@ -109,14 +109,14 @@ pub(super) async fn lookup_transfers(
     Ok(found.into_iter().map(|record| record.and_then(to_client_view)).collect())
 }
 
-/// A record as its client knows it; `None` for one that the payer's shard tells.
+/// Converts a record to the client's view, or returns `None` if the payer's shard reports it instead.
 pub(super) fn payer_view(message: wire::Transfer) -> Option<wire::Transfer> {
     let record = records::transfer(&message).ok()?;
     let is_payees = record.flags.contains(TransferFlags::FROM_ELSEWHERE);
     (!is_payees).then(|| records::transfer_message(&as_submitted(&record)))
 }
 
-/// A reservation or its end on the source, with what only the leg knows.
+/// Merges a reservation, or its post or void, on the source with the fields that only the leg has.
 fn merge_with_leg(record: &Transfer, leg: &Transfer) -> Transfer {
     let credit_account_id = leg.credit_account_id;
     if record.flags.intersects(POST_OR_VOID) {
@@ -126,7 +126,7 @@ fn merge_with_leg(record: &Transfer, leg: &Transfer) -> Transfer {
     Transfer { credit_account_id, amount: leg.amount, flags, ..*record }
 }
 
-/// Answers a batch of `out`, in the results that clients get.
+/// Submits a batch of `out` to its source shard and returns the results in the client format.
 pub(super) async fn submit_cross_shard(
     router: &Router,
     source: GroupId,
@@ -136,7 +136,7 @@ pub(super) async fn submit_cross_shard(
     let response_bytes = router.request(source, &PeerRequest::CrossShard(batch.clone()), deadline).await?.bytes;
     let mut results = steps::results(&response_bytes).ok_or_else(malformed_response)?;
     if results.iter().all(|(_, finality)| *finality == Disposition::Final) {
-        // That is how clients get them.
+        // The response is already in the client format.
         return Ok(response_bytes);
     }
     let mut events = steps::copy::<Transfer>(&batch).ok_or_else(malformed_response)?;
@@ -166,7 +166,8 @@ pub(super) async fn submit_cross_shard(
     Ok(packed.freeze())
 }
 
-/// The codes of customers' accounts, each asked of the shard that serves it; zero, which no account has, where there is none.
+/// Fetches each account's code from the shard that serves it. A missing account yields zero, which is never a
+/// valid code.
 async fn account_codes(
     router: &Router,
     accounts: &[AccountId],
@@ -196,7 +197,7 @@ async fn account_codes(
     Ok(codes)
 }
 
-/// The answers to transfers that were decided before: what the target's legs say.
+/// Returns the results of transfers that were decided earlier, based on the legs on the target shard.
 pub(super) async fn results_of_duplicates(
     router: &Router,
     requested: &[(Transfer, u32)],
@@ -227,7 +228,8 @@ async fn rejection_result(
     let response = router.request(GroupId(target), &PeerRequest::Read(ShardQuestion::Verdicts(ids)), deadline).await?;
     let verdicts = steps::copy::<LegDecision>(&response.bytes).ok_or_else(malformed_response)?;
     let verdict = verdicts.first().ok_or_else(malformed_response)?;
-    // It never came there: the first time another shard's customer was named, and that shard refused it.
+    // The transfer never reached this target: the first attempt named a customer of another shard, which
+    // rejected it.
     let status = if verdict.id.is_zero() { Some(Status::IdAlreadyFailed) } else { verdict.status() };
     let status = status.filter(|status| *status != Status::Created);
     let status = status

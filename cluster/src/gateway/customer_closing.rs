@@ -1,7 +1,8 @@
-//! Closing a customer over shards. His own shard knows what he has there; a part of a claim is on the debtor's shard, which is asked here.
+//! Closing a customer in a sharded cluster. The customer's own shard knows their local holdings, but a share
+//! of a receivable is stored on the debtor's shard, which this module queries.
 //!
-//! **Limit.** A part that comes to him between question and order is not seen. It is then paid when the claim is due, and refused by his
-//! closed account, so that the debtor owes it still.
+//! **Limit.** A share that the customer acquires between the query and the command is not seen. Its payment
+//! on the due date is then rejected by the closed account, so the debtor still owes it.
 
 use super::{Call, Gateway};
 use crate::directory::Directory;
@@ -12,14 +13,15 @@ use fen_book::customer::CustomerState;
 use fen_json::receivables::ReceivableResponse;
 use fen_json::report::Report;
 
-/// The account of a customer who is to be closed.
+/// Returns the customer's account if the command closes a customer.
 fn closed_account(order: &AgreementOrder) -> Option<AccountId> {
     let AgreementAction::SetCustomer(record) = &order.act else { return None };
     (record.state == CustomerState::Closed).then_some(order.account_id)
 }
 
 impl Gateway {
-    /// The places of orders that would close who holds a part of a claim somewhere.
+    /// Returns the indices of commands that would close a customer who holds a share of a receivable on any
+    /// shard.
     pub(super) async fn closures_with_receivables(
         &self,
         directory: &Directory,

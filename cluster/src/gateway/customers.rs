@@ -1,6 +1,7 @@
-//! The customer file, as clients ask for it: names, searches, changes, and what erases somebody.
+//! Client access to the customer file: name lookups, searches, changes and erasure.
 //!
-//! It is asked of this node, which has all of it. Who reads some ledgers only sees the customers with an account there.
+//! Requests are served by this node, which holds the entire file. A caller restricted to some ledgers sees
+//! only customers with an account in them.
 
 use super::all_shards::describe_ids;
 use super::reading_scope::ReadingScope;
@@ -16,10 +17,10 @@ use futures_util::future::try_join_all;
 use serde_json::Value;
 use std::collections::{HashMap, HashSet};
 
-/// Accounts of a customer that are looked at, to find one that somebody may see.
+/// Maximum number of a customer's accounts to scan for one that the caller may see.
 const ACCOUNTS_MAX: u32 = 100;
 
-/// What it is about, without any name.
+/// Describes the subject of a request, without any personal names.
 fn subject(request: &CustomerRequest) -> String {
     let describe_customers = |customers: &[u64]| describe_ids("customer", customers);
     match request {
@@ -30,14 +31,14 @@ fn subject(request: &CustomerRequest) -> String {
         CustomerRequest::Read(customer) | CustomerRequest::Erase(customer) => describe_customers(&[*customer]),
         CustomerRequest::Purposes(_) => "what payments are for".to_owned(),
         CustomerRequest::Explain { payer, .. } => format!("what a payment of customer {payer} is for"),
-        // What was typed is somebody's name.
+        // The search text is a personal name, so omit it.
         CustomerRequest::Find { .. } => "customers by name".to_owned(),
         CustomerRequest::Copy(_) => "the customer file".to_owned(),
     }
 }
 
 impl Gateway {
-    /// Answers a question about the customer file, or changes it, in the JSON of `fen-customers`.
+    /// Queries or changes the customer file, using the JSON format of `fen-customers`.
     pub(super) async fn customers(&self, json: Value, call: &Call) -> Result<AccessReply, ServeError> {
         let request: CustomerRequest =
             serde_json::from_value(json).map_err(|error| ServeError::Rejected(error.to_string()))?;
@@ -97,7 +98,7 @@ impl Gateway {
             let entries =
                 self.context.with_customer_store(move |store| store.sealed(EntryKind::Customer, &lookup_ids)).await?;
             let accounts = self.account_visibility(&customer_ids, &scope, call).await?;
-            // Who has neither an account nor an entry yet is anybody's new customer.
+            // A customer with neither an account nor an entry is new, and any caller may create them.
             let is_in_scope = |customer: &u64| match accounts.get(customer) {
                 Some(is_visible) => *is_visible,
                 None => entries.iter().all(|entries| entries.number != *customer),
@@ -111,7 +112,7 @@ impl Gateway {
         Ok(CustomerReply::Done { missing: self.context.broadcast_customers(customers).await? })
     }
 
-    /// Of an answer, what its caller may see.
+    /// Filters a reply down to what the caller may see.
     async fn filter_visible(
         &self,
         request: &CustomerRequest,
@@ -143,7 +144,7 @@ impl Gateway {
         })
     }
 
-    /// Of these customers, those with an account that the caller may see.
+    /// Returns those of `customers` who have an account that the caller may see.
     async fn visible_customers(&self, customers: &[u64], call: &Call) -> Result<HashSet<u64>, ServeError> {
         let Some(scope) = &self.read_scope(Operation::ReadAccounts) else {
             return Ok(customers.iter().copied().collect());
@@ -152,7 +153,8 @@ impl Gateway {
         Ok(accounts.into_iter().filter_map(|(customer, is_visible)| is_visible.then_some(customer)).collect())
     }
 
-    /// Of these customers, those who have an account, and whether one of theirs is within a scope.
+    /// Returns those of `customers` who have an account, and for each whether any of their accounts is within
+    /// the scope.
     async fn account_visibility(
         &self,
         customers: &[u64],
@@ -163,7 +165,7 @@ impl Gateway {
             let search =
                 wire::AccountSearch { customer: Some(*customer), limit: ACCOUNTS_MAX, ..Default::default() };
             let (query, mut found) = (ShardQuestion::SearchAccounts(search), None);
-            // All that a customer has is on one shard.
+            // All accounts of a customer are on one shard.
             for home in self.home_shards(u128::from(*customer) << 64)? {
                 let response = self.read_shard(home, &query, call).await?;
                 let part: wire::AccountsPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;

@@ -1,10 +1,12 @@
-//! Holds what a person moves against the sum of their day, over all shards.
+//! Enforces a user's daily limits across all shards.
 //!
-//! The first shard keeps the sums: shards are never joined, so it stays the first one. What a command moves is allowed there before it is done, by
-//! the sums that it was judged by ([`allowed_sums`](fen_access::allowed_sums)), and returned where the books refuse it. That is one more entry of a
-//! log, for people whose grants name a sum of a day, on a cluster with several shards; nobody else's payments wait for it.
+//! The first shard stores the daily totals; shards are never merged, so it always stays the first. A
+//! command's amounts are reserved there before it is executed, conditional on the totals it was authorised
+//! against ([`allowed_sums`](fen_access::allowed_sums)), and released if the ledger rejects it. This costs
+//! one extra log entry, but only for users whose grants have a daily limit and only on a cluster with several
+//! shards. No other payments wait for it.
 //!
-//! **Invariant.** Two calls at the same moment, on whichever nodes, never find the same room.
+//! **Invariant.** Two concurrent calls, on any nodes, never consume the same remaining allowance.
 
 use super::{Call, Gateway, malformed_response};
 use crate::peer_request::{PeerRequest, ShardQuestion};
@@ -31,9 +33,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::time::timeout_at;
 
-/// An answer that says of each event what became of it.
+/// A response that reports the outcome of each event.
 pub(super) trait EventOutcomes {
-    /// Whether each event is done: just then, or at all.
+    /// Returns whether each event was applied by this call or, with `include_existing`, by any call.
     fn applied(&self, include_existing: bool) -> Vec<bool>;
 }
 
@@ -67,7 +69,7 @@ impl EventOutcomes for wire::Openings {
     }
 }
 
-/// Limits move nothing.
+/// Limit changes move no money.
 impl EventOutcomes for wire::Results {
     fn applied(&self, _include_existing: bool) -> Vec<bool> {
         Vec::new()
@@ -86,7 +88,8 @@ fn sum_events<'a>(events: impl Iterator<Item = &'a DaySum>) -> Vec<DaySum> {
     sums
 }
 
-/// How much of what a repeated command posts was the person's own reservation, is not known any more: it stays allowed, whatever becomes of it.
+/// Keeps the amounts that a retried command posts reserved, whatever its outcome, because it is no longer
+/// known how much of them came from the user's own reservations.
 fn keep_posted(events: &mut [Vec<DaySum>], moved: &[Vec<MovedAmount>]) {
     for (event, moved) in events.iter_mut().zip(moved) {
         if moved.iter().any(|(_, kind, _)| *kind == SumKind::Posted) {
@@ -96,7 +99,8 @@ fn keep_posted(events: &mut [Vec<DaySum>], moved: &[Vec<MovedAmount>]) {
 }
 
 impl Gateway {
-    /// Judges a command for somebody, by what they have moved today on all shards. Where it may be done, its amounts are allowed.
+    /// Authorises a command against the user's daily totals on all shards. If it is permitted, its amounts
+    /// are reserved.
     pub(super) async fn authorise_daily_limit(
         &self,
         directory: &Directory,
@@ -108,9 +112,10 @@ impl Gateway {
         let has_daily_limits = directory.behaviour >= Behaviour::FIFTH.get();
         let has_limit = has_daily_limits && directory.access.holders().get(principal).is_some_and(EffectivePermissions::has_daily_limit);
         let first = directory.shards.first().map(|shard| GroupId(shard.group));
-        // One shard knows by itself.
+        // A single shard enforces the limit by itself.
         let totals_shard = first.filter(|_| has_limit && directory.shards.len() > 1);
-        // What a shard would refuse to who releases it ends a proposal, which somebody else might have released.
+        // If a shard rejected the approver, that would end a proposal that another user could have approved,
+        // so check first.
         let is_approval = has_daily_limits && approval == ApprovalRole::Checker;
         if totals_shard.is_some() || is_approval {
             self.look_up_details(content, &mut facts, call).await?;
@@ -124,7 +129,7 @@ impl Gateway {
             return Ok((content.authorise(&facts.authoriser(Some(principal), approval)), None));
         }
         let (user, command) = (directory.access.person_of(principal).clone(), content.fingerprint());
-        // Their calls on this node wait for each other, so that only those on other nodes are judged anew.
+        // Serialise the user's calls on this node, so that only calls on other nodes force a recheck.
         let guard = timeout_at(call.deadline, self.context.access.lock_daily_totals(&user)).await;
         let mut cached_totals = guard.map_err(|_elapsed| ServeError::Busy)?;
         let mut is_fresh = false;
@@ -136,7 +141,8 @@ impl Gateway {
                     let is_retry = self.was_already_applied(content, &facts, (principal, approval), call).await?;
                     return Ok((if is_retry { Ok(()) } else { Err(rejection) }, None));
                 }
-                // What this node knows may be of yesterday, or more than was done.
+                // This node's cached totals may be from yesterday, or include amounts that were never
+                // applied.
                 *cached_totals = self.allowed_today(totals_shard, &user, call).await?;
                 is_fresh = true;
                 continue;
@@ -161,8 +167,8 @@ impl Gateway {
         }
     }
 
-    /// Returns what was allowed to the caller's command and not moved, once its answer is there. Where there is none, nobody knows: it may have been
-    /// done.
+    /// Releases the amounts that were reserved for the caller's command but not moved, once its response
+    /// arrives. Without a response the outcome is unknown, so they stay reserved.
     pub(super) async fn settle_allowance<T: EventOutcomes>(&self, result: &Result<T, ServeError>, call: &Call) {
         let Some(allowed) = Caller::current().and_then(|caller| caller.take_allowance()) else { return };
         let outcomes = match result {
@@ -173,7 +179,7 @@ impl Gateway {
         self.release_unapplied(allowed, &outcomes, call).await;
     }
 
-    /// Returns what was allowed for something that is not even tried.
+    /// Releases the amounts reserved for a command that is never submitted.
     pub(super) async fn release_allowance(&self, allowed: Option<DailyAllowance>, call: &Call) {
         if let Some(allowed) = allowed.filter(|allowed| !allowed.is_retry) {
             self.release_unapplied(allowed, &[], call).await;
@@ -196,7 +202,7 @@ impl Gateway {
     async fn submit_sum_command(&self, totals_shard: GroupId, command: &SumCommand, call: &Call) -> Result<SumReply, ServeError> {
         let body = Bytes::from(serde_json::to_vec(command).map_err(|_| malformed_response())?);
         let request = PeerRequest::Submit(PackedCommand { kind: kind::DAY_SUM, body });
-        // The cluster itself keeps the sums, for whom nobody needs a role.
+        // The totals are updated as the cluster itself, which needs no role.
         let submission = self.context.router.request(totals_shard, &request, call.deadline);
         let response = Arc::new(Caller::cluster()).scope(submission).await?;
         serde_json::from_slice(&response.bytes).map_err(|_| malformed_response())
@@ -213,7 +219,8 @@ impl Gateway {
         serde_json::from_slice(&response).map_err(|_| malformed_response())
     }
 
-    /// Looks up what a command leaves to the books: whose loan it is, how much is due or reserved.
+    /// Looks up the details that a command leaves to the ledger: the owner of a loan, and the amount due or
+    /// reserved.
     async fn look_up_details(
         &self,
         content: &CommandContent<'_>,
@@ -243,7 +250,8 @@ impl Gateway {
         }
     }
 
-    /// What is to be posted, on whichever shard it is reserved. What is not found is made by the same command, or refused by the books.
+    /// Looks up the reservations to be posted, on all shards. One that is not found is either created by the
+    /// same command or rejected by the ledger.
     async fn look_up_reservations(
         &self,
         (record_kind, bytes): (u16, &[u8]),
@@ -281,7 +289,8 @@ impl Gateway {
         Ok(())
     }
 
-    /// Whether only the sum of the day keeps somebody from a command, all of which was done before: then it is answered as it was.
+    /// Returns whether the command was already fully applied and only the daily limit blocks it. Such a retry
+    /// gets its original result.
     async fn was_already_applied(
         &self,
         content: &CommandContent<'_>,

@@ -1,8 +1,8 @@
-//! What a command would do, in words and figures that a careful person asks for before agreeing to it: whose balance goes from what to
-//! what, which limit is raised, what is given up of a loan.
+//! Previews a command's effects for an approver: which balances change and by how much, which limit is
+//! raised, and how much of a loan is written off.
 //!
-//! It is looked up as the reader may read: of what their grants do not reach, nothing is told. Of many events the first
-//! [`TOLD_MAX`] are told.
+//! Lookups use the reader's permissions, so nothing outside their grants is shown. Only the first
+//! [`DESCRIBED_EVENTS_MAX`] events are shown.
 
 mod agreements;
 mod terms;
@@ -28,14 +28,14 @@ use fen_terms::shown::{currency, money, unsigned_money};
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a command concerns, for the question whether somebody may see it.
+/// The objects that a command affects, used to decide whether a user may see it.
 #[derive(Default)]
 pub(super) struct Subjects {
     pub(super) ledgers: BTreeSet<u32>,
     pub(super) accounts: BTreeSet<u128>,
     pub(super) loans: BTreeSet<u128>,
     pub(super) products: BTreeSet<u128>,
-    /// Accounts on which something is agreed.
+    /// Accounts whose agreements are affected.
     agreement_accounts: BTreeSet<u128>,
     receivables: BTreeSet<u128>,
 }
@@ -88,16 +88,16 @@ impl Subjects {
     }
 }
 
-/// Accounts and loans as somebody may see them.
+/// The accounts and loans that are visible to a user.
 pub(super) struct VisibleState {
     accounts: BTreeMap<u128, (wire::Account, u128)>,
     loans: BTreeMap<u128, Value>,
-    /// What accounts' money may be spent on, and what is held of it.
+    /// The spending rules and holds of accounts.
     rules: BTreeMap<u128, Value>,
     receivables: BTreeMap<u128, Value>,
 }
 
-/// An amount in a loan's document.
+/// Parses an amount in a loan's JSON document.
 fn parse_minor_units(value: &Value) -> i128 {
     value.as_str().and_then(|text| text.parse().ok()).unwrap_or(0)
 }
@@ -106,13 +106,13 @@ fn sum_of(parts: &Value) -> i128 {
     ["principal", "interest", "fees", "penalties"].iter().map(|part| parse_minor_units(&parts[*part])).sum()
 }
 
-/// What is owed of a loan today, as its document has it: no interest of days to come.
+/// Returns the amount owed on a loan today according to its document, excluding future interest.
 fn owed_today(loan: &Value) -> i128 {
     let today = &loan["owed_today"];
     sum_of(if today.is_object() { today } else { &loan["balances"] })
 }
 
-/// What an account holds for its owner.
+/// Returns an account's balance from its owner's point of view.
 fn balance(account: &wire::Account) -> i128 {
     let signed = |amount| i128::try_from(packed::wide(amount)).unwrap_or(i128::MAX);
     signed(account.credits_posted).saturating_sub(signed(account.debits_posted))
@@ -122,7 +122,7 @@ fn format_amount(ledger: u32, amount: i128) -> String {
     format!("{} {}", money(ledger, amount), currency(ledger))
 }
 
-/// An account that is opened.
+/// Returns the effect of opening an account.
 fn opening_effect(account: &Account, limit: u128) -> ProposalEffect {
     let ledger = account.ledger.get();
     let is_limited = account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
@@ -151,7 +151,7 @@ impl VisibleState {
         self.loans.contains_key(&loan)
     }
 
-    /// The account from which a loan is repaid, where the order does not say.
+    /// Returns the account named by a loan operation, or else the loan's own repayment account.
     fn account_of(&self, describe_loan_operation: &LoanOrder) -> u128 {
         let specified = describe_loan_operation.act.account().map_or(0, AccountId::get);
         let loan_account =
@@ -159,13 +159,13 @@ impl VisibleState {
         if specified == 0 { loan_account().unwrap_or(0) } else { specified }
     }
 
-    /// What an account holds after these changes.
+    /// Returns an account's balance after these changes.
     fn balance_with(&self, account: u128, changes: &BTreeMap<u128, i128>) -> i128 {
         let current = self.accounts.get(&account).map_or(0, |(account, _)| balance(account));
         current.saturating_add(changes.get(&account).copied().unwrap_or(0))
     }
 
-    /// Balances before and after these changes.
+    /// Returns the balances before and after these changes.
     fn balances(&self, changes: &BTreeMap<u128, i128>) -> Vec<ProposalEffect> {
         let effect = |(id, change): (&u128, &i128)| {
             let (account, _) = self.accounts.get(id)?;
@@ -179,7 +179,7 @@ impl VisibleState {
         changes.iter().filter_map(effect).collect()
     }
 
-    /// What a command would change of what is there now.
+    /// Returns the changes that a command would make to the current state.
     pub(super) fn effects(&self, content: &CommandContent<'_>) -> Vec<ProposalEffect> {
         match content {
             CommandContent::Records(kind::SET_LIMITS, bytes) => {
@@ -222,7 +222,7 @@ impl VisibleState {
         }
     }
 
-    /// New accounts, and the balances of those from which they get theirs.
+    /// Returns the effects of opening accounts, including those on the contra accounts that fund them.
     fn opening_effects(&self, bytes: &[u8]) -> Vec<ProposalEffect> {
         let (mut effects, mut changes) = (Vec::new(), BTreeMap::new());
         for new in records::<AccountOpening>(bytes).take(DESCRIBED_EVENTS_MAX) {
@@ -295,7 +295,8 @@ impl VisibleState {
 }
 
 impl Gateway {
-    /// Looks up what commands concern, as the caller may see it. What cannot be had is not told.
+    /// Looks up the objects that commands affect, with the caller's permissions. Anything unavailable is
+    /// omitted.
     pub(super) async fn look_up_subjects(&self, subjects: &[Subjects], call: &Call) -> VisibleState {
         let all = |ids: fn(&Subjects) -> &BTreeSet<u128>| -> BTreeSet<u128> {
             subjects.iter().flat_map(|subjects| ids(subjects).iter().copied()).collect()
@@ -331,7 +332,7 @@ impl Gateway {
         VisibleState { accounts, loans, rules, receivables }
     }
 
-    /// What a report finds of each id.
+    /// Runs a report and returns its results by id.
     async fn report_by_id(
         &self,
         ids: BTreeSet<u128>,
@@ -346,7 +347,7 @@ impl Gateway {
         found.filter_map(|(id, json)| Some((id, serde_json::from_str(&json?).ok()?))).collect()
     }
 
-    /// What a proposal would change of what is there now.
+    /// Returns the changes that a proposal would make to the current state.
     pub(super) fn effects_of(&self, content: &CommandContent<'_>, state: &VisibleState) -> Vec<ProposalEffect> {
         match content {
             CommandContent::Product(product) => self.product_effects(product),
@@ -360,8 +361,9 @@ impl Gateway {
         }
     }
 
-    /// What a command names and somebody's role does not reach, where only a look at it tells. So it is refused at once, and not when another
-    /// person has approved it.
+    /// Returns an object that a command references outside the scope of the caller's roles, in cases where
+    /// only a lookup can determine that. The command can then be rejected immediately rather than after its
+    /// approval.
     pub(super) async fn find_out_of_scope(
         &self,
         content: &CommandContent<'_>,
@@ -373,7 +375,7 @@ impl Gateway {
         match content {
             CommandContent::Records(kind::SET_LIMITS, _) | CommandContent::Agreements(_) => {}
             CommandContent::Orders(orders) => {
-                // A loan that is opened is not there yet.
+                // A loan that is being opened does not exist yet.
                 for order in orders.iter().filter(|order| classify_loan_event(&order.act).1 != 0) {
                     subjects.loans.remove(&order.loan_id);
                 }
@@ -388,7 +390,7 @@ impl Gateway {
         }
         if !subjects.loans.is_empty() {
             let found = self.lookup_loans(super::execute::ids(subjects.loans.iter().copied()), call).await?;
-            // Another role may let them see it.
+            // A different role may make the loan visible, so check the scope explicitly.
             let directory = self.context.router.directory();
             let is_out_of_scope = |document: &String| {
                 let (ledger, product) = loan_ledger_and_product(&directory, document);
@@ -414,7 +416,8 @@ impl Gateway {
         Ok(out_of_scope.map(|(account, _)| account_label(*account)))
     }
 
-    /// What a command is, for the person who is to release it and for the audit stream: in major units, with what changes from what to what.
+    /// Describes a command for the approver and for the audit stream, in major units and with before and
+    /// after values.
     pub(super) async fn describe(&self, content: &CommandContent<'_>, call: &Call) -> String {
         let needs_lookup = match content {
             CommandContent::Records(kind::SET_LIMITS, _) | CommandContent::Orders(_) => true,
@@ -454,7 +457,7 @@ impl Gateway {
         if descriptions.is_empty() { content.describe() } else { descriptions.join("; ") }
     }
 
-    /// What changes of what a customer may do.
+    /// Describes the changes to a customer's state and limits.
     async fn describe_customer_change(&self, account: AccountId, record: &CustomerRecord, call: &Call) -> String {
         let current = self.documents(&Report::Rules(vec![account]), call).await.unwrap_or_default();
         let current = current.into_iter().flatten().flatten().next();

@@ -1,4 +1,4 @@
-//! Any command of `fen exec`, from its JSON to the line that answers it.
+//! Executes any `fen exec` command, from its JSON to its response line.
 
 use super::{Call, Gateway, malformed_response};
 use crate::directory::command_content::lookup_operation;
@@ -16,12 +16,12 @@ use fen_terms::Day;
 use std::fmt::Write as _;
 use zerocopy::{Immutable, IntoBytes};
 
-/// Why there is no reply.
+/// The reason why a command produced no reply.
 #[derive(Debug)]
 pub(crate) enum ExecuteError {
-    /// The text is no command; which field, and why.
+    /// The input is not a valid command. Names the field and the reason.
     Invalid(FieldError),
-    /// The cluster cannot answer, or refuses the command as a whole.
+    /// The cluster is unavailable or rejected the entire command.
     Serve(ServeError),
 }
 
@@ -37,7 +37,7 @@ impl From<FieldError> for ExecuteError {
     }
 }
 
-/// A result that bears its status's name.
+/// A result that includes its status name.
 struct NamedResult(wire::Result);
 struct DayEnd(wire::DayEnd);
 
@@ -93,13 +93,13 @@ fn transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ServeEr
 }
 
 impl Gateway {
-    /// The reply to a command.
+    /// Parses and executes a command, and returns its reply.
     pub(crate) async fn execute(&self, command: &str, call: &Call) -> Result<String, ExecuteError> {
         let json = parse(command).map_err(|malformed| Path::Root.error(malformed.to_string()))?;
         Box::pin(self.dispatch(parse_command(&json)?, call)).await
     }
 
-    /// The reply to an order.
+    /// Executes a parsed command and returns its reply.
     pub(crate) async fn dispatch(&self, command: ExecCommand, call: &Call) -> Result<String, ExecuteError> {
         if let Some(operation) = lookup_operation(&command) {
             self.authorize_current(operation)?;
@@ -165,7 +165,7 @@ impl Gateway {
         })
     }
 
-    /// Loan events, in as many commands as they need: each stands for itself.
+    /// Submits loan events, split into as many commands as needed. Each event is independent.
     async fn loan_events(&self, op: &str, events: Vec<LoanEvent>, call: &Call) -> Result<String, ServeError> {
         let mut results = Vec::with_capacity(events.len());
         let mut events = events.into_iter();

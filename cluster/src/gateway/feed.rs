@@ -1,12 +1,13 @@
-//! The change feed over all shards: each shard's changes in its own order, one stream.
+//! The change feed across all shards: a single stream that preserves each shard's own order.
 //!
-//! For each shard a task asks its leader for page after page, and waits there for what comes; what it has found goes
-//! into one queue, and from there to the reader. A position names every shard's own: `1:POSITION,2:POSITION`.
+//! One task per shard requests pages from the shard's leader, waiting there for new changes. The pages go
+//! into a shared queue and from there to the reader. A position lists the position of every shard:
+//! `1:POSITION,2:POSITION`.
 //!
-//! **Invariants.** Every change is told once a stream, with the position behind it; a reader that goes on from the
-//! position of what it has dealt with misses nothing. A slow reader makes the tasks wait: what lies in memory for it
-//! is one page a shard and two more, whatever happens meanwhile. A position that a shard refuses is told before anything else, and a
-//! stream that waits shows signs of life: pages without changes.
+//! **Invariants.** Each change is delivered once per stream, with the position after it, so a reader that
+//! resumes from the last position it processed misses nothing. A slow reader applies backpressure: at most
+//! one page per shard plus two more are buffered for it. If a shard rejects the position, that error is
+//! delivered before anything else. An idle stream sends empty pages as keep-alives.
 
 use super::{Call, Gateway, not_bootstrapped};
 use crate::peer_request::{self, ShardQuestion};
@@ -23,16 +24,17 @@ use std::time::Duration;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 
-/// Pages without changes are told so often at most: they move the position on.
+/// Minimum interval between empty pages, which advance the position.
 const EMPTY_PAGE_INTERVAL: Duration = Duration::from_secs(1);
-/// So long a stream says nothing at most, also where no shard can be asked; so long it waits for each shard's first page.
+/// Maximum time that a stream stays silent, even if no shard is reachable. Also the time to wait for each
+/// shard's first page.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
-/// Before a shard that cannot answer is asked again.
+/// Delay before retrying an unavailable shard.
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 type ShardFeedPage = Result<wire::FeedPage, ServeError>;
 
-/// Where a reader is, shard by shard.
+/// A reader's position on each shard.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 struct FeedCursor(BTreeMap<u32, FeedPosition>);
 
@@ -59,7 +61,7 @@ impl FeedCursor {
         Ok(Self(cursor))
     }
 
-    /// Moves a shard's mark on.
+    /// Advances a shard's position.
     fn advance(&mut self, shard: u32, position: &str) -> Result<(), ServeError> {
         let position = position.parse().map_err(|_| super::malformed_response())?;
         self.0.insert(shard, position);
@@ -72,8 +74,8 @@ fn shards(directory: &Directory) -> BTreeSet<u32> {
 }
 
 impl Gateway {
-    /// Begins a feed; it ends when the reader lets go of it, when all is told and nothing is to be waited for, or with
-    /// a fault.
+    /// Starts a feed. It ends when the reader drops it, when all changes have been delivered and it is not
+    /// following, or on an error.
     pub(crate) fn feed(
         &self,
         request: &wire::FeedRequest,
@@ -111,7 +113,7 @@ impl Gateway {
         Ok(pages_rx)
     }
 
-    /// Tells a shard's changes, page after page.
+    /// Streams one shard's changes, page by page.
     async fn stream_shard(
         self,
         shard: u32,
@@ -133,13 +135,13 @@ impl Gateway {
                     tokio::time::sleep(RETRY_DELAY).await;
                     continue;
                 }
-                // Who follows has patience: a leader will be found.
+                // In follow mode, keep retrying: a leader will be elected.
                 Err(ServeError::Unavailable(_) | ServeError::NotLeader(_)) if request.follow => {
                     tokio::time::sleep(RETRY_DELAY).await;
                     continue;
                 }
                 Err(error) => {
-                    // The reader may have gone.
+                    // The reader may have disconnected.
                     let _send_result = pages.send((shard, Err(error))).await;
                     return;
                 }
@@ -160,16 +162,16 @@ impl Gateway {
     }
 }
 
-/// What a joined stream knows.
+/// The state of the merged stream.
 struct MergedFeed {
     cursor: FeedCursor,
     shards: BTreeSet<u32>,
-    /// Those of which all was told with their last page.
+    /// The shards whose latest page reached the end of their feed.
     ended: BTreeSet<u32>,
 }
 
 impl MergedFeed {
-    /// A shard's page with the positions of all.
+    /// Rewrites a shard's page to carry the positions of all shards.
     fn page(&mut self, shard: u32, mut page: wire::FeedPage) -> ShardFeedPage {
         for change in &mut page.changes {
             self.cursor.advance(shard, &change.position)?;
@@ -186,12 +188,12 @@ impl MergedFeed {
         Ok(page)
     }
 
-    /// A page that says no more than that somebody is there.
+    /// Returns an empty keep-alive page.
     fn keep_alive(&self) -> wire::FeedPage {
         wire::FeedPage { position: self.cursor.to_string(), ..wire::FeedPage::default() }
     }
 
-    /// The first page of each shard, or why one refuses.
+    /// Returns the first page of each shard, or the error if a shard rejects the request.
     async fn first_pages(&mut self, parts: &mut mpsc::Receiver<(u32, ShardFeedPage)>) -> Vec<ShardFeedPage> {
         let deadline = Instant::now() + KEEP_ALIVE_INTERVAL;
         let (mut awaited, mut pages) = (self.shards.clone(), Vec::new());

@@ -1,10 +1,11 @@
-//! The gRPC service `History`, and what joins the shards' parts of searches, sums, exports and proofs.
+//! The gRPC service `History`, and the merging of per-shard results for searches, totals, exports and proofs.
 //!
-//! A search's cursor is the stamp and the shard of the last record told, `STAMP.SHARD`: shards may stamp alike. An
-//! export's names the shard and the record where it goes on, and for each shard where it ends: `2.7/1.500,2.900`.
+//! A search cursor is the timestamp and shard of the last record returned, `STAMP.SHARD`, because different
+//! shards may assign the same timestamp. An export cursor gives the shard and record at which to resume, and
+//! the end position of each shard: `2.7/1.500,2.900`.
 //!
-//! **Invariants.** Pages laid end to end tell every record once. Each shard's part of an export is that of one moment:
-//! the one at which its first page was asked for.
+//! **Invariants.** Consecutive pages return every record exactly once. Each shard's part of an export
+//! reflects a single point in time: when the first page was requested.
 
 use super::{Call, Gateway, status, malformed_response};
 use crate::peer_request::{self, ShardQuestion};
@@ -25,14 +26,14 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use tonic::{Request, Response, Status};
 
-/// The most that one search tells; and so much where nobody says.
+/// Maximum and default number of results of one search.
 const RESULTS_MAX: u32 = fen_ledger::search::FOUND_MAX;
 
 fn invalid_cursor(reason: &str) -> ServeError {
     ServeError::Rejected(format!("the cursor is refused: {reason}: give the text of `next` as it was given"))
 }
 
-/// What a search is for, in the audit stream: what it names of whom, first.
+/// Describes a search for the audit stream, starting with the accounts that it names.
 fn describe_transfer_search(request: &wire::TransferSearch) -> String {
     let accounts = [
         ("account", request.account_id),
@@ -53,7 +54,7 @@ fn describe_account_search(request: &wire::AccountSearch) -> String {
     request.customer.map_or("a search of all accounts".to_owned(), |customer| format!("customer {customer}"))
 }
 
-/// The last record told: its stamp and its shard.
+/// The timestamp and shard of the last record returned.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]
 struct SearchCursor {
     timestamp: u64,
@@ -72,11 +73,11 @@ impl SearchCursor {
         last.map(Some).ok_or_else(|| invalid_cursor("it names no record of a search"))
     }
 
-    /// Behind which stamp a shard's own page begins.
+    /// Returns the timestamp after which a shard's page starts.
     fn start_for_shard(last: Option<Self>, shard: u32, newest_first: bool) -> String {
         let Some(Self { timestamp, shard: last_shard }) = last else { return String::new() };
         let timestamp = match (newest_first, shard.cmp(&last_shard)) {
-            // What it stamped alike comes behind what was told.
+            // This shard's records with the same timestamp sort after the last record returned.
             (false, Ordering::Greater) => timestamp - 1,
             (true, Ordering::Less) => timestamp.saturating_add(1),
             (false, Ordering::Less | Ordering::Equal) | (true, Ordering::Greater | Ordering::Equal) => timestamp,
@@ -85,7 +86,7 @@ impl SearchCursor {
     }
 }
 
-/// Found records in their order, and the cursor of the next page.
+/// Sorts and truncates the results, and returns them with the cursor of the next page.
 fn page<T>(mut found: Vec<(SearchCursor, T)>, newest_first: bool, limit: u32) -> (Vec<T>, String) {
     let limit =
         usize::try_from(if limit == 0 { RESULTS_MAX } else { limit.min(RESULTS_MAX) }).unwrap_or(usize::MAX);
@@ -100,7 +101,7 @@ fn page<T>(mut found: Vec<(SearchCursor, T)>, newest_first: bool, limit: u32) ->
     (found.into_iter().map(|(_, record)| record).collect(), next)
 }
 
-/// Where an export goes on, and where each shard's part ends.
+/// The position at which an export resumes, and the end of each shard's part.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct ExportCursor {
     shard: u32,
@@ -131,7 +132,7 @@ impl ExportCursor {
 }
 
 impl Gateway {
-    /// A question to each shard that differs by shard.
+    /// Sends each shard its own query.
     async fn query_each_shard(
         &self,
         query: impl Fn(u32) -> ShardQuestion,
@@ -241,7 +242,8 @@ impl Gateway {
         }
         if let Some(account) = request.account_id.map(|id| records::wide(Some(id))) {
             Self::set_audit_subject(|| format!("account {account}"));
-            // What a customer pays is no sum of the bank's.
+            // A customer's turnover is not a bank-level aggregate, so it needs the permission to read
+            // transfers.
             if home(AccountId::new(account)) != Home::Everywhere {
                 self.authorize_current(Operation::ReadTransfers)?;
             }
@@ -295,7 +297,7 @@ impl Gateway {
             ShardQuestion::Export(wire::ExportPartRequest { asked: request, from_record, below_record })
         };
         let mut cursor = if request.after.is_empty() {
-            // From behind the last record nothing is told but where that is.
+            // A request that starts after the last record returns only the end position.
             let mut ends = BTreeMap::new();
             for (shard, response) in self.query_each_shard(|_| part(u64::MAX, None), call).await? {
                 let exported: wire::ExportPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
@@ -330,7 +332,8 @@ impl Gateway {
         Ok(wire::ExportPage { lines: exported.lines, next, faults: errors })
     }
 
-    /// Which shard of which cluster: the same on all members, and after any of them was replaced.
+    /// Returns an identity derived from the cluster and the shard. It is the same on all replicas, even after
+    /// one is replaced.
     fn identity(&self, shard: u32) -> u64 {
         let mut hasher = Sha256::new();
         hasher.update(b"fen shard 1");
@@ -354,7 +357,8 @@ impl Gateway {
         let (mut heads, scope) = (Vec::new(), self.read_scope(Operation::ReadHeads));
         for response in join_all(queries).await {
             let mut head: wire::Head = peer_request::decode_message(response?).map_err(ServeError::Unavailable)?;
-            // A root says nothing of anybody; what a currency comes to is told to who may read it.
+            // A root hash reveals no customer data, but currency totals are returned only to callers who may
+            // read them.
             head.ledgers.retain(|totals| scope.as_ref().is_none_or(|scope| scope.allows(totals.ledger, 0)));
             heads.push(wire::Head { identity: self.identity(head.shard), ..head });
         }
@@ -393,7 +397,7 @@ impl Gateway {
             .map_err(ServeError::Unavailable)
     }
 
-    /// Every member of every shard moves its own old segments.
+    /// Has every replica of every shard archive its old segments.
     pub(super) async fn archive(&self, query: &ShardQuestion, call: &Call) -> wire::ArchiveReply {
         let directory = self.context().router.directory();
         let replicas = directory.shards.iter().flat_map(|shard| {
@@ -430,7 +434,7 @@ service! {
 mod tests {
     use super::*;
 
-    /// Pages of records with these stamps, as shards and gateway make them together.
+    /// Pages through records with these timestamps, as the shards and the gateway do together.
     fn collect_pages(shards: &[Vec<u64>], newest_first: bool, limit: u32) -> Vec<(u64, u32)> {
         let (mut all, mut after) = (Vec::new(), String::new());
         loop {

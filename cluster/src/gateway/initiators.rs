@@ -1,4 +1,5 @@
-//! Who asked for transfers, and who opened accounts, as the shards' histories tell it to those who may read them.
+//! Looks up the initiators of transfers and account openings in the shards' histories, for authorised
+//! callers.
 
 use super::all_shards::{AUDITED_IDS_MAX, describe_accounts};
 use super::{Call, Gateway, malformed_response};
@@ -8,7 +9,7 @@ use fen_access::Operation;
 use fen_api::wire;
 use fen_book::EVENTS_MAX;
 
-/// In history's words; empty where nobody was named, absent where it was not recorded.
+/// Initiator names as recorded in the history: empty for an anonymous caller, `None` if not recorded.
 type InitiatorNames = Vec<Option<String>>;
 
 fn wire_ids(ids: &[u128]) -> Result<wire::Ids, ServeError> {
@@ -20,13 +21,13 @@ fn wire_ids(ids: &[u128]) -> Result<wire::Ids, ServeError> {
 }
 
 impl Gateway {
-    /// Who asked for transfers: one that crosses, its payer's shard says.
+    /// Returns the initiators of transfers. For a cross-shard transfer, the payer's shard has the name.
     pub(crate) async fn transfer_initiators(&self, ids: &[u128], call: &Call) -> Result<InitiatorNames, ServeError> {
         let ids = wire_ids(ids)?;
         let mut names = self.query_initiators(&ShardQuestion::AskedBy(ids.clone()), ids.ids.len(), call).await?;
         let is_scoped = self.read_scope(Operation::ReadTransfers).is_some();
-        // The audit stream names the customers of whom the caller hears, of a long page the first ones. Who has asked for a statement is named
-        // with its account, and nothing has to be looked up.
+        // The audit stream names the customers that the caller learns about, or the first ones of a long
+        // page. A statement request is already recorded with its account, so it needs no lookup.
         let lookup_ids = match (is_scoped, Self::has_audit_subject()) {
             (true, _) => ids.ids,
             (false, false) => ids.ids.into_iter().take(AUDITED_IDS_MAX).collect(),
@@ -40,7 +41,7 @@ impl Gateway {
         Ok(names)
     }
 
-    /// Who opened accounts: of the bank's own accounts, who opened the first part that is found.
+    /// Returns the principals that opened accounts. For an internal bank account, uses the first part found.
     pub(super) async fn account_initiators(&self, ids: &[u128], call: &Call) -> Result<InitiatorNames, ServeError> {
         let ids = wire_ids(ids)?;
         Self::set_audit_subject(|| describe_accounts(&ids));

@@ -1,4 +1,4 @@
-//! The gRPC service `Ledger`: messages in, messages out; what they mean is decided elsewhere.
+//! The `Ledger` gRPC service. It only converts messages; the logic is implemented in other modules.
 
 use super::{Call, ExecuteError, Gateway, status, malformed_response};
 use crate::shard::kind;
@@ -17,7 +17,7 @@ fn results(bytes: &[u8]) -> Result<Vec<PackedResult>, Status> {
     records::unpack_results(bytes).ok_or_else(|| status(malformed_response()))
 }
 
-/// Messages as packed records; a mistake names the message's place.
+/// Packs messages into records. An error includes the index of the invalid message.
 fn buffer<M, R: IntoBytes + zerocopy::Immutable>(
     messages: &[M],
     name: &str,

@@ -1,7 +1,7 @@
-//! The node's door for clients: gRPC, REST and the console at one address, and, where it is asked for, a page for watchers and
-//! the console for browsers without a certificate at others.
+//! The node's client listener, which serves gRPC, REST and the console on one address. Optional further
+//! listeners serve the metrics endpoint, and the console for browsers without a certificate.
 //!
-//! With certificates both sides of a connection prove who they are. Without, the door is on loopback only.
+//! With certificates, connections use mutual TLS. Without them, the listener binds to loopback only.
 
 mod cross_site;
 mod client_limits;
@@ -40,10 +40,10 @@ use tonic::service::Routes;
 use tonic_health::pb::health_server::HealthServer;
 use tracing::Instrument as _;
 
-/// How long clients may take to hang up when the node stops.
+/// How long clients have to disconnect when the node shuts down.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// An open door. Dropped, it is closed.
+/// The running listeners. Dropping this value closes them.
 pub(crate) struct GatewayListener {
     pub(crate) address: SocketAddr,
     shutdown_sender: watch::Sender<()>,
@@ -52,12 +52,12 @@ pub(crate) struct GatewayListener {
 }
 
 impl GatewayListener {
-    /// Other limits for clients from now on.
+    /// Applies new client limits.
     pub(crate) fn set_limits(&self, limits: &ClientLimits) {
         self.limiter.set_limits(limits);
     }
 
-    /// Opens the door.
+    /// Binds the listeners and starts serving.
     pub(crate) async fn open(
         config: &Config,
         gateway: Gateway,
@@ -68,7 +68,8 @@ impl GatewayListener {
         let (shutdown_sender, shutdown) = watch::channel(());
         let listener = fen_net::listen_on(config.client_address).await?;
         let address = listener.local_addr()?;
-        // Where tokens say who asks, a certificate need not; `access` lets nobody in who shows neither.
+        // If tokens can identify the caller, a certificate is optional. `access` rejects callers that present
+        // neither.
         let accepts_tokens = config.security.tokens.is_some();
         let client_auth = if accepts_tokens {
             fen_net::ClientAuth::Optional
@@ -110,7 +111,7 @@ impl GatewayListener {
                 ClientListener { listener, acceptor: None, router: console_routes.for_browsers(), timeouts, limits: limiter };
             tasks.push(tokio::spawn(acceptor.serve(shutdown.clone())));
         }
-        // A node opens its door once.
+        // A node opens its listeners only once.
         let _first = console_routes.context.console.set(console);
         if let Some(watch_address) = config.watch_address {
             let listener = fen_net::listen_on(watch_address).await?;
@@ -126,12 +127,12 @@ impl GatewayListener {
         Ok(Self { address, shutdown_sender, tasks, limiter: retained_limiter })
     }
 
-    /// Closes it: no new calls, those under way get their answers.
+    /// Shuts down gracefully: new calls are not accepted, and in-flight calls are completed.
     pub(crate) async fn close(self) {
         drop(self.shutdown_sender);
         for task in self.tasks {
             let abort = task.abort_handle();
-            // Clients that do not hang up are cut off.
+            // Disconnect clients that do not close in time.
             if tokio::time::timeout(SHUTDOWN_TIMEOUT, task).await.is_err() {
                 abort.abort();
             }
@@ -139,7 +140,7 @@ impl GatewayListener {
     }
 }
 
-/// The console's pages at the node's addresses.
+/// Builds the console's routes for the node's listeners.
 struct ConsoleRoutes {
     context: Arc<NodeContext>,
     services: Router,
@@ -148,21 +149,21 @@ struct ConsoleRoutes {
 
 impl ConsoleRoutes {
     fn for_listener(&self, listener_kind: ListenerKind) -> Router {
-        // What the console asks for is counted as what it is, beside its pages.
+        // Count the console's internal calls under their own names, in addition to its pages.
         let services = self.services.clone().layer(middleware::from_fn(record_call_metrics));
         let host = NodeHost::new(self.context.clone(), services, listener_kind);
         let router = fen_console::routes(Arc::new(host), self.context.logins.clone());
         router.route("/", get(redirect_to_console))
     }
 
-    /// Nothing but the console: there no connection says who it is.
+    /// Returns routes for the console only, for a listener whose connections carry no identity.
     fn for_browsers(&self) -> Router {
         let origin_check = middleware::from_fn_with_state(self.names.clone(), cross_site::check);
         self.for_listener(ListenerKind::Browsers).layer(origin_check).layer(middleware::from_fn(record_call_metrics))
     }
 }
 
-/// The root is the console's for people, and nothing for programs.
+/// Redirects browsers from the root path to the console. Other clients get a not-found error.
 async fn redirect_to_console(headers: HeaderMap) -> Response {
     let accept = headers.get(header::ACCEPT).and_then(|accept| accept.to_str().ok());
     if accept.is_some_and(|accept| accept.contains("text/html")) {
@@ -171,7 +172,7 @@ async fn redirect_to_console(headers: HeaderMap) -> Response {
     rest::not_found(headers).await
 }
 
-/// Tells programs that know nothing of Fen which calls there are, in both versions of the protocol for it.
+/// Adds both versions of gRPC server reflection, so that generic tools can discover the services.
 fn add_reflection(grpc: Routes) -> Routes {
     let builder = || {
         tonic_reflection::server::Builder::configure()
@@ -182,7 +183,7 @@ fn add_reflection(grpc: Routes) -> Routes {
     grpc.add_service(builder().build_v1().expect(expect_message)).add_service(builder().build_v1alpha().expect(expect_message))
 }
 
-/// Counts each call by its name and its end. Names come from what is served, so there are only so many.
+/// Counts each call by name and outcome. Names come from the served routes, so their cardinality is bounded.
 async fn record_call_metrics(request: Request, next: Next) -> Response {
     let started = Instant::now();
     let path = request.uri().path();
@@ -197,10 +198,10 @@ async fn record_call_metrics(request: Request, next: Next) -> Response {
     response
 }
 
-/// There is no such call.
+/// The outcome label for a call that does not exist.
 const UNKNOWN: &str = "unknown";
 
-/// How a call ended, in one word.
+/// Returns the outcome label of a call.
 pub(crate) fn outcome(response: &Response) -> &'static str {
     let grpc = response.headers().get("grpc-status").and_then(|value| value.to_str().ok());
     match (grpc, response.status().as_u16()) {
@@ -213,12 +214,12 @@ pub(crate) fn outcome(response: &Response) -> &'static str {
     }
 }
 
-/// Ends when the door is closed: nothing is ever sent.
+/// Completes when the listener is closed. No value is ever sent on the channel.
 async fn wait_for_shutdown(mut shutdown: watch::Receiver<()>) {
     let _closed = shutdown.changed().await;
 }
 
-/// What watchers see: figures, and whether the node is well.
+/// The monitoring endpoints: metrics, liveness and readiness.
 #[derive(Clone)]
 struct MonitoringEndpoints {
     context: Arc<NodeContext>,
@@ -234,7 +235,7 @@ impl MonitoringEndpoints {
             .route("/readyz", get(move || async move { readiness.readiness().await }))
     }
 
-    /// Whether the process can go on at all: a node whose log cannot be written has to be started again.
+    /// Reports liveness. A node that cannot write its log must be restarted.
     fn health(&self) -> Response {
         match &*self.failed.borrow() {
             None => "well\n".into_response(),
@@ -242,7 +243,7 @@ impl MonitoringEndpoints {
         }
     }
 
-    /// Whether it should get traffic.
+    /// Reports whether the node should receive traffic.
     async fn readiness(&self) -> Response {
         let reasons = readiness::not_ready(&self.context).await;
         if reasons.is_empty() {

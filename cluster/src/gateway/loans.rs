@@ -1,5 +1,5 @@
-//! The loan side over all shards: orders go where their loan is, products and closed days go through the directory,
-//! so that a shard that is added later gets them too.
+//! Loans across all shards. Loan commands are routed to the loan's shard. Products and closed days go through
+//! the cluster directory, so that shards added later receive them too.
 
 use super::{Call, Gateway, not_bootstrapped, malformed_response};
 use crate::peer_request::{self, ShardQuestion};
@@ -28,11 +28,11 @@ use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What a shard says whose day-end was carried on by somebody else.
+/// The status that a shard returns when another caller has completed its day-end.
 const CLOSED_ALREADY: LoanStatus = LoanStatus::DayAlreadyClosed;
 
 impl Gateway {
-    /// One loan command, as its packed bytes say.
+    /// Executes one encoded loan command.
     pub(super) async fn loans(&self, command: &[u8], call: &Call) -> Result<wire::LoanReply, ServeError> {
         if AgreementCommand::is_one(command) {
             let results = self.agreements(command, call).await?;
@@ -55,7 +55,7 @@ impl Gateway {
         }
     }
 
-    /// Puts a product on every shard's shelf, by way of the directory.
+    /// Registers a product in every shard's catalog through the cluster directory.
     pub(super) async fn put_product(
         &self,
         product: &Product,
@@ -81,13 +81,13 @@ impl Gateway {
         if directory.product(product.id).is_none() && self.any_account_exists(accounts, call).await? {
             return Ok(result_of(ProductStatus::ControlAccountExists.name()));
         }
-        // Nobody is asked to release what could not be, or is in force.
+        // Checked first so that no approval is requested for an invalid or already active product.
         self.register_product(&entry, (!is_known).then_some(CommandContent::Product(product)), call).await?;
         let status = if is_known { ProductStatus::Exists } else { ProductStatus::Created };
         Ok(result_of(status.name()))
     }
 
-    /// Products in the versions in force; `None` for an unknown one.
+    /// Returns the current version of each product, or `None` for an unknown one.
     pub(super) fn lookup_products(&self, ids: &[ProductId]) -> Vec<Option<ProductResponse>> {
         let directory = self.context.router.directory();
         let look_up = |id: &ProductId| {
@@ -99,8 +99,8 @@ impl Gateway {
         ids.iter().map(look_up).collect()
     }
 
-    /// The directory, once it goes by rules that know such terms. A node that has started lately, or has just joined, may not have heard yet
-    /// that they are in force: then the directory's leader is asked.
+    /// Returns the cluster directory after checking that its behaviour version supports `needs`. A node that
+    /// recently started or joined may have a stale copy, in which case the directory's leader is queried.
     pub(super) async fn directory_supporting(
         &self,
         needs: Behaviour,
@@ -108,7 +108,7 @@ impl Gateway {
     ) -> Result<Arc<Directory>, ServeError> {
         let router = &self.context.router;
         let cached = router.directory();
-        // All nodes know the first rules, also one that has heard of no directory.
+        // Every node supports the first behaviour version, even one that has not received a directory yet.
         if needs.get() <= cached.behaviour.max(Behaviour::FIRST.get()) {
             return Ok(cached);
         }
@@ -120,14 +120,15 @@ impl Gateway {
         Ok(directory)
     }
 
-    /// Whether the cluster goes by such rules. A node that has just joined may have to ask, as above.
+    /// Returns whether this behaviour version is active. A node that just joined may have to query the
+    /// directory's leader.
     pub(super) async fn is_behaviour_active(&self, behaviour: Behaviour, call: &Call) -> Result<bool, ServeError> {
         let router = &self.context.router;
         Ok(router.directory().behaviour >= behaviour.get()
             || router.latest_directory(call.deadline).await?.behaviour >= behaviour.get())
     }
 
-    /// Loan events, each to the shard that has the loan, or is to have it.
+    /// Routes each loan event to the shard that holds, or will hold, the loan.
     pub(super) async fn submit_loan_commands(
         &self,
         orders: Vec<LoanOrder>,
@@ -142,7 +143,8 @@ impl Gateway {
         .await
     }
 
-    /// Where loan events go, once the cluster knows their terms and has a business date for them.
+    /// Returns the shard of each loan event, after ensuring that the cluster supports its terms and has a
+    /// business date.
     pub(super) async fn shards_for(
         &self,
         orders: &[LoanOrder],
@@ -174,7 +176,7 @@ impl Gateway {
         }
     }
 
-    /// All shards share one business date from the first loan or deposit on: the day that it counts from.
+    /// Sets the business date that all shards share, from the effective date of the first loan or deposit.
     pub(super) async fn open_first_day(
         &self,
         directory: &Directory,
@@ -185,13 +187,13 @@ impl Gateway {
             return Ok(());
         };
         let Some(previous_day) = first.get().checked_sub(1) else { return Ok(()) };
-        // Nobody has to be allowed to close days for that.
+        // Runs as the cluster itself, so the caller needs no permission to close days.
         let opening = Box::pin(self.day_end(BusinessDate::new(previous_day), call));
         Arc::new(Caller::cluster()).scope(opening).await.map(|_| ())
     }
 
-    /// Where each order goes: to the loan, if there is one; else to the borrower, or where an earlier order opens the loan; a waiver or a reversal to
-    /// its event.
+    /// Routes each command to its loan's shard if the loan exists; otherwise to the borrower's shard, or to
+    /// where an earlier command opens the loan. A waiver or reversal goes to the shard of its event.
     async fn shards_of(
         &self,
         directory: &Directory,
@@ -231,7 +233,7 @@ impl Gateway {
         Ok(orders.iter().map(route).collect())
     }
 
-    /// A chunk of the way to the end of a day, on every shard that is not there yet.
+    /// Runs one day-end chunk on every shard that has not finished yet.
     pub(super) async fn day_end_step(
         &self,
         through: BusinessDate,
@@ -251,7 +253,8 @@ impl Gateway {
         }
         let body = Bytes::from(LoanCommand::DayEnd { through, loans_max }.encode());
         let mut steps: Vec<wire::DayEnd> = Vec::new();
-        // Shards are never joined: one that this node had not heard of stands behind those that were asked.
+        // Shards are never merged, so any shard that this node did not know about comes after those already
+        // called.
         while steps.len() < directory.shards.len() {
             let requests = directory.shards[steps.len()..].iter().map(|shard| {
                 let body = body.clone();
@@ -270,11 +273,11 @@ impl Gateway {
             self.pay_for_receivables(call).await?;
         }
         let is_created = |step: &&wire::DayEnd| step.result.as_ref().is_some_and(|outcome| outcome.status == 0);
-        // A shard that was there before the others is no reason to say that the day was closed already.
+        // One shard finishing before the others does not mean that the day was already closed.
         let outcome = steps.iter().find(is_created).or(steps.first()).ok_or_else(malformed_response)?;
         let mut result = outcome.result.clone();
         if let Some(outcome) = result.as_mut().filter(|outcome| is_new && outcome.name == CLOSED_ALREADY.name()) {
-            // The day is closed by this very call: others may have helped.
+            // This call closed the day, even if other callers did part of the work.
             outcome.status = u32::from(LoanStatus::Created.number());
             LoanStatus::Created.name().clone_into(&mut outcome.name);
         }
@@ -286,7 +289,7 @@ impl Gateway {
         })
     }
 
-    /// The end of a day on every shard, chunk after chunk until it is closed or refused.
+    /// Runs day-end on every shard, chunk by chunk, until the day is closed or the command is rejected.
     pub(super) async fn day_end(
         &self,
         through: BusinessDate,
@@ -299,7 +302,8 @@ impl Gateway {
             loans += step.loans;
             first = first.or(step.result.clone());
             if step.is_done {
-                // The last chunk's stamp, with the first one's word: a chunk may find all closed by others.
+                // Combine the last chunk's timestamp with the first chunk's status: a later chunk may find
+                // that other callers have finished the day.
                 let last = step.result.unwrap_or_default();
                 let result = first.map(|first| wire::Result { timestamp: last.timestamp, ..first });
                 return Ok(wire::DayEnd { result, loans, ..step });
@@ -308,7 +312,7 @@ impl Gateway {
     }
 }
 
-/// Refuses what an older member could not read: it would stop there.
+/// Rejects terms that a replica of an older release could not decode and would halt on.
 fn require_behaviour(directory: &Directory, needs: Behaviour) -> Result<(), ServeError> {
     if needs.get() <= directory.behaviour {
         return Ok(());
@@ -319,8 +323,8 @@ fn require_behaviour(directory: &Directory, needs: Behaviour) -> Result<(), Serv
     )))
 }
 
-/// What every shard would refuse about a product, in the book's order. The directory must not keep it: the products
-/// behind it would wait for it for ever.
+/// Returns the status with which every shard would reject a product, in the book's order of checks. The
+/// cluster directory must not store such a product, because it would block all later products forever.
 fn product_rejection(directory: &Directory, product: &Product) -> Option<ProductStatus> {
     use fen_book::loan::control::product_bits;
     let existing = directory.product(product.id);
@@ -343,7 +347,7 @@ fn product_rejection(directory: &Directory, product: &Product) -> Option<Product
     directory.products.iter().any(collides).then_some(ProductStatus::IdCollides)
 }
 
-/// The product that an entry of the directory holds.
+/// Decodes the product in a cluster directory entry.
 fn product_of(entry: &ProductEntry) -> Option<Product> {
     match LoanCommand::decode(&HEXLOWER.decode(entry.command.as_bytes()).ok()?).ok()? {
         LoanCommand::PutProduct(product) => Some(*product),
@@ -351,7 +355,8 @@ fn product_of(entry: &ProductEntry) -> Option<Product> {
     }
 }
 
-/// Whether another funder would get the place, and so the account, of one in an earlier version.
+/// Returns whether a different funder would take the position, and so the account, of a funder in an earlier
+/// version.
 fn moves_a_funder(earlier: &ProductEntry, product: &Product) -> bool {
     let Some(earlier) = product_of(earlier) else { return false };
     earlier.funders.iter().zip(&product.funders).any(|(before, after)| before.id != after.id)
@@ -381,7 +386,7 @@ mod tests {
         assert_eq!(product_rejection(&directory, &product(156, &[1, 2, 3], 5)), None);
         let moved = product_rejection(&directory, &product(156, &[2, 1], 5));
         assert_eq!(moved, Some(ProductStatus::FundersMustKeepTheirPlace));
-        // In the book's order: the currency before other contradictions, but behind what has no currency at all.
+        // The book's order of checks: a missing currency, then a changed currency, then other contradictions.
         assert_eq!(product_rejection(&directory, &product(978, &[1], 0)), Some(ProductStatus::LedgerMustNotChange));
         assert_eq!(product_rejection(&directory, &product(0, &[1], 0)), Some(ProductStatus::LedgerMustNotBeZero));
         assert_eq!(product_rejection(&directory, &product(156, &[2], 0)), Some(ProductStatus::PeriodsOutOfRange));

@@ -1,11 +1,13 @@
-//! The statement of an account that has a part on every shard: one of the bank's own.
+//! The merged statement of an account that has a part on every shard, which is one of the bank's own
+//! accounts.
 //!
-//! Each shard tells a page of its part. The entries are laid in the order of their stamps (shards' clocks may differ by
-//! a little, and so may the order of entries that are as close), and what the account had after one of them is the sum
-//! of what its parts had then. A cursor names, for each shard, the last entry told of it: `1:CURSOR,3:CURSOR`.
+//! Each shard returns a page of its part, and the entries are merged in timestamp order. Shard clocks may
+//! differ slightly, so entries that close together may be out of order. The balance after an entry is the sum
+//! of the parts' balances at that point. A cursor lists the last entry returned from each shard:
+//! `1:CURSOR,3:CURSOR`.
 //!
-//! **Invariants.** Pages laid end to end tell every entry of every part once. The balance after an entry is that after
-//! the entry before it, moved by this entry alone.
+//! **Invariants.** Consecutive pages return every entry of every part exactly once. The balance after an
+//! entry equals the balance after the previous entry, changed by this entry alone.
 
 use fen_api::{statements, wire};
 use fen_ledger::statement::LINES_MAX;
@@ -13,12 +15,12 @@ use fen_ledger::{Balances, Cursor};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-/// Where the page before ended, shard by shard.
+/// The position at which the previous page ended on each shard.
 #[derive(Default, Debug)]
 pub(super) struct ShardCursors(BTreeMap<u32, Cursor>);
 
 impl ShardCursors {
-    /// From the text that a caller was given.
+    /// Parses a cursor that was returned to a caller.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let mut cursors = BTreeMap::new();
         for entry in text.split(',').filter(|entry| !entry.is_empty()) {
@@ -33,13 +35,13 @@ impl ShardCursors {
         Ok(Self(cursors))
     }
 
-    /// A shard's own cursor.
+    /// Returns the cursor of one shard.
     pub(super) fn of(&self, shard: u32) -> Option<String> {
         self.0.get(&shard).map(ToString::to_string)
     }
 
-    /// What tells what the part had after the last entry that was told of it; nothing where none was, or where the
-    /// entries before are not needed.
+    /// Returns the request that reads a part's balances after its last returned entry. Returns `None` if no
+    /// entry was returned yet or the earlier entries are not needed.
     pub(super) fn prior_balances_request(
         &self,
         shard: u32,
@@ -57,9 +59,9 @@ impl ShardCursors {
     }
 }
 
-/// What the shards are asked for, and of their entries the value dates that are told. What the parts had between their
-/// entries of these dates is known only from all entries: so the shards tell all that were booked since, and the others
-/// are left out here.
+/// Returns the request to send to the shards and the range of value dates to keep. The parts' balances
+/// between entries in that range can be derived only from all entries, so the shards return everything booked
+/// since the range began and the gateway filters it.
 pub(super) fn by_booking_date(
     request: wire::StatementRequest,
 ) -> (wire::StatementRequest, Option<RangeInclusive<i32>>) {
@@ -73,12 +75,12 @@ pub(super) fn by_booking_date(
 /// One shard's part of the page.
 pub(super) struct ShardPage {
     shard: u32,
-    /// Where its page began.
+    /// The cursor after which this part's page starts.
     after: Option<String>,
     account: Option<wire::Account>,
     opening: Option<wire::Balances>,
     closing: Option<wire::Balances>,
-    /// What it had where its page begins.
+    /// The part's balances at the start of its page.
     before: Option<wire::Balances>,
     lines: std::iter::Peekable<std::vec::IntoIter<wire::StatementLine>>,
     has_more: bool,
@@ -86,7 +88,7 @@ pub(super) struct ShardPage {
 }
 
 impl ShardPage {
-    /// A page, with the cursor that it was asked for behind, and what the part had there.
+    /// Wraps a page, with the cursor that it was requested after and the part's balances at that point.
     pub(super) fn new(
         shard: u32,
         after: Option<String>,
@@ -106,8 +108,8 @@ impl ShardPage {
         }
     }
 
-    /// What the part has at this point of the joined page: going on in time, what it had after its last line; going
-    /// back, what it had after the next one, which is older.
+    /// Returns the part's balances at this point of the merged page. Oldest first, these are the balances
+    /// after its last line. Newest first, they are the balances after its next line, which is older.
     fn current_balances(&mut self, newest_first: bool) -> Option<wire::Balances> {
         if !newest_first || self.account.is_none() {
             return if self.account.is_none() { Some(wire::Balances::default()) } else { self.before };
@@ -128,15 +130,15 @@ fn add(left: Balances, right: Balances) -> Option<Balances> {
     })
 }
 
-/// The sum of all parts; `None` where one is not known, or too large.
+/// Sums all parts. Returns `None` if one is unknown or the sum overflows.
 fn sum_parts(parts: impl Iterator<Item = Option<wire::Balances>>) -> Option<wire::Balances> {
     let parts = parts.map(|part| part.map(fen_api::replies::balances));
     let sum = parts.into_iter().try_fold(Balances::default(), |sum, part| add(sum, part?));
     sum.map(|sum| fen_api::replies::balances_message(&sum))
 }
 
-/// The page: at most `limit` lines of all parts; of these value dates, if they are named. It may be short where a part's
-/// page ends.
+/// Builds a page of at most `limit` lines from all parts, filtered by value date if a range is given. The
+/// page may be short if a part's page runs out.
 pub(super) fn merge_page(
     mut parts: Vec<ShardPage>,
     request: &wire::StatementRequest,
@@ -166,7 +168,7 @@ pub(super) fn merge_page(
             sum_parts(parts.iter_mut().map(|part| part.current_balances(newest_first)))
                 .ok_or("history cannot be read: what a part of the account had is not known, or too much")
         };
-        // Going back, the sum is of the parts as they are before the line is taken away; going on, after it.
+        // Newest first, sum the parts before the line is consumed. Oldest first, sum them afterwards.
         let before = if newest_first { Some(balances(&mut parts)?) } else { None };
         let part = &mut parts[index];
         let Some(line) = part.lines.next() else { break };
@@ -205,7 +207,7 @@ mod tests {
         wire::Balances { debits_posted: records::halves(debits), ..wire::Balances::default() }
     }
 
-    /// A shard's part: entries of 1 with these stamps. As the shard itself would page it.
+    /// A shard's part of the account: entries of amount 1 with these timestamps, paged as a real shard would.
     struct Shard {
         number: u32,
         timestamps: Vec<u64>,

@@ -1,7 +1,7 @@
-//! What a node tells its watchers: counters and histograms for Prometheus, and whether it is well.
+//! A node's metrics endpoint: Prometheus counters, histograms and health gauges.
 //!
-//! Counters are counted where things happen; what a group's state is, such as how far a member lags, is read when
-//! somebody asks. One recorder serves the process.
+//! Counters are updated where the events occur. Group state, such as replica lag, is read at scrape time.
+//! There is one recorder per process.
 
 use crate::node::{NodeContext, payment_latency};
 use crate::shard::proposer::Proposer;
@@ -16,16 +16,16 @@ use tokio::time::Instant;
 
 static RECORDER: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
 
-/// Seconds, from a quick write to a stalled disk.
+/// Histogram buckets in seconds, from a fast write to a stalled disk.
 const LATENCY_BUCKETS_SECONDS: [f64; 12] = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.5, 2.0];
 
-/// A shard that is busy for longer has no figures this time.
+/// A shard that stays busy for longer than this is omitted from the scrape.
 const SCRAPE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Between two foldings of samples.
+/// Interval between histogram upkeep runs.
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Begins to count; once for the process.
+/// Installs the metrics recorder, once per process.
 pub(crate) fn install() {
     RECORDER.get_or_init(|| {
         let builder = PrometheusBuilder::new()
@@ -33,7 +33,7 @@ pub(crate) fn install() {
             .ok()?;
         let handle = builder.install_recorder().ok()?;
         describe();
-        // Samples are folded into their histograms, also where nobody ever asks for figures.
+        // Aggregate samples into their histograms even if metrics are never scraped.
         let upkeep = handle.clone();
         let upkeep_thread = std::thread::Builder::new().name("fen-figures".to_owned());
         let upkeep_thread = upkeep_thread.spawn(move || {
@@ -64,7 +64,8 @@ fn describe() {
         "fen_connections_refused_total",
         "Connections of peers and clients that were refused or broken off, by door and reason"
     );
-    // Alerts ask how far these have risen: of one that is not shown before its first time, Prometheus sees no rise.
+    // Alerts use the increase of these counters. Prometheus misses the first increase unless the counter was
+    // exported as zero before.
     metrics::counter!("fen_archive_gaps_total").increment(0);
     for listener in ["peers", "clients"] {
         for reason in ["stranger", "refused", "garbled", "too_large"] {
@@ -74,7 +75,7 @@ fn describe() {
     }
 }
 
-/// Counts a call that was answered, by what it was and how it ended.
+/// Records a completed call, by name and outcome.
 pub(crate) fn count_call(call: String, started: Instant, outcome: &'static str) {
     if payment_latency::is_payment(&call) {
         payment_latency::record(started.elapsed());
@@ -83,19 +84,20 @@ pub(crate) fn count_call(call: String, started: Instant, outcome: &'static str) 
     metrics::counter!("fen_calls_total", "call" => call, "outcome" => outcome).increment(1);
 }
 
-/// Counts a client's connection that was refused or broken off.
+/// Counts a client connection that was rejected or aborted.
 pub(crate) fn count_rejected(reason: &'static str) {
     metrics::counter!("fen_connections_refused_total", "door" => "clients", "reason" => reason).increment(1);
 }
 
-/// Figures that are read when somebody asks, in the text form of Prometheus.
+/// Gauges that are read at scrape time, in the Prometheus text format.
 pub(super) struct Gauges {
     node: u64,
     text: String,
 }
 
 impl Gauges {
-    /// A line for each value, its labels behind the node's; nothing at all where there is none.
+    /// Writes one line per value, with its labels after the node label. Writes nothing if there are no
+    /// values.
     fn put<V: Display>(&mut self, name: &str, help: &str, values: impl IntoIterator<Item = (String, V)>) {
         let mut lines = String::new();
         for (labels, value) in values {
@@ -107,18 +109,18 @@ impl Gauges {
         }
     }
 
-    /// The node's only value.
+    /// Writes a gauge with a single value for the node.
     pub(super) fn put_single(&mut self, name: &str, help: &str, value: impl Display) {
         self.put(name, help, [(String::new(), value)]);
     }
 
-    /// The same with a label.
+    /// Writes a gauge with a single labelled value.
     pub(super) fn put_labelled(&mut self, name: &str, help: &str, labels: String, value: impl Display) {
         self.put(name, help, [(labels, value)]);
     }
 }
 
-/// A label behind others.
+/// Formats a label to append to other labels.
 pub(super) fn label(name: &str, value: impl Display) -> String {
     format!(",{name}=\"{value}\"")
 }
@@ -127,14 +129,14 @@ fn group(group: u32) -> String {
     label("group", group)
 }
 
-/// Milliseconds in seconds, as all times are shown.
+/// Formats milliseconds as seconds, the unit of all time metrics.
 pub(super) fn seconds(milliseconds: impl TryInto<i64>) -> String {
     let milliseconds = milliseconds.try_into().unwrap_or(i64::MAX);
     let (sign, magnitude) = (if milliseconds < 0 { "-" } else { "" }, milliseconds.unsigned_abs());
     format!("{sign}{}.{:03}", magnitude / 1_000, magnitude % 1_000)
 }
 
-/// Everything for Prometheus, in its text form.
+/// Renders all metrics in the Prometheus text format.
 pub(crate) async fn rendered(context: &NodeContext) -> String {
     let rendered = RECORDER.get().and_then(Option::as_ref).map(PrometheusHandle::render).unwrap_or_default();
     let mut gauges = Gauges { node: context.node.0, text: rendered };
@@ -153,7 +155,7 @@ pub(crate) async fn rendered(context: &NodeContext) -> String {
     gauges.text
 }
 
-/// How the node's members of groups stand.
+/// Writes the gauges of this node's replicas.
 fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let wire::StatusReply { node, groups, .. } = context.status();
     let mut put_each = |name: &str, help: &str, value: &dyn Fn(&wire::GroupStatus) -> u64| {
@@ -174,7 +176,8 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
         &|group| group.purged_index,
     );
     put_each("fen_group_voters", "How many nodes vote", &|group| group.voters.len() as u64);
-    // Only its leader knows who is there. A group of one was never meant to outlive its node.
+    // Only the leader knows which replicas are reachable. A single-replica group is not meant to survive a
+    // node failure.
     let led_groups = groups.iter().filter(|group| group.leader == node && group.voters.len() > 1);
     let spare = led_groups.map(|status| {
         let is_unreachable = |voter: u64| {
@@ -190,14 +193,14 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
         spare,
     );
     let lags = groups.iter().flat_map(|status| {
-        // What a member lacks that has not answered a new leader yet is not known.
+        // The lag of a replica that has not yet responded to a new leader is unknown.
         let known_lags = status.lags.iter().filter(|lag| !lag.is_unheard);
         known_lags.map(|lag| (group(status.group) + &label("member", lag.node), lag.entries))
     });
     gauges.put("fen_member_lag_entries", "On the leader: what a member still lacks", lags);
 }
 
-/// What waits for shards, and what they have passed over.
+/// Writes the gauges for the shards' queues and skipped commands.
 fn write_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let directory = context.router.directory();
     let shards = directory.shards.iter().map(|shard| shard.group);
@@ -224,7 +227,7 @@ fn write_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
     });
 }
 
-/// Whether groups can commit, and how the node's machine is.
+/// Writes the gauges for group availability and host health.
 async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let health = context.health().await;
     gauges.put(
@@ -289,7 +292,7 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
     gauges.put_labelled("fen_build_info", "The release that the node runs; always 1", release, 1);
 }
 
-/// What is on its way from the shards that this node leads: how many transfers, and how much money.
+/// Writes the count and amount of in-flight cross-shard transfers from the shards that this node leads.
 async fn write_cross_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let (mut counts, mut sums) = (Vec::new(), Vec::new());
     for proposer in context.router.proposers() {
@@ -301,7 +304,7 @@ async fn write_cross_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
             let transfers = machine.books().cross_shard_transfers();
             (transfers.len(), transfers.in_flight())
         });
-        // A shard that has stopped has no figures; its other ones say so.
+        // A stopped shard is omitted here; its other metrics show that it has stopped.
         let shard_totals = tokio::time::timeout(SCRAPE_TIMEOUT, shard_totals);
         let Ok(Ok((open, in_flight))) = shard_totals.await else { continue };
         let shard = group(proposer.group().id().0);

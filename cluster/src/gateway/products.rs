@@ -1,4 +1,5 @@
-//! Products of loans and of deposits: the directory keeps them, so that a shard that is added later has them too, and every shard has a shelf.
+//! Loan and deposit products. The cluster directory stores them, so that shards added later receive them too,
+//! and each shard has a product catalog.
 
 use super::{Call, Gateway};
 use crate::directory::command_content::CommandContent;
@@ -6,8 +7,9 @@ use crate::directory::{Directory, DirectoryChange, ProductEntry};
 use crate::error::ServeError;
 
 impl Gateway {
-    /// Puts a product on every shelf; from then on an agreement under it is taken wherever the customer is. `new` is what has to be
-    /// admitted first, and nothing where the directory has the product.
+    /// Registers a product in every shard's catalog, after which agreements under it are accepted on any
+    /// shard. `new` is the content to authorise first, or `None` if the cluster directory already has the
+    /// product.
     pub(super) async fn register_product(
         &self,
         entry: &ProductEntry,
@@ -31,8 +33,9 @@ impl Gateway {
         ))
     }
 
-    /// Whether some shard has one of these accounts open, which a product to be would need as its control accounts. One that is
-    /// opened after this is asked still keeps the product off that shard's shelf, and events there are told so.
+    /// Returns whether any shard has one of these accounts, which a new product would need as control
+    /// accounts. An account opened after this check still keeps the product out of that shard's catalog, and
+    /// events on that shard report it.
     pub(super) async fn any_account_exists(
         &self,
         accounts: impl Iterator<Item = u128>,

@@ -1,7 +1,9 @@
-//! What waits for a second person: shown to those who may see it, released, done, and told what became of it.
+//! Maker-checker proposals: listing them to authorised users, approving and executing them, and recording the
+//! outcome.
 //!
-//! Of a proposal about customers, who may not see them hears that there is one. Who may release or withdraw it is said with it, so that
-//! nobody is offered what is refused. What it would change is looked up for each who reads it.
+//! A user who may not see the customers in a proposal sees only that it exists. Each proposal states whether
+//! the caller may approve or withdraw it, so that no action is offered that would be rejected. Its effects
+//! are looked up for each reader.
 
 use super::effects::{VisibleState, Subjects, effects_of_grant};
 use super::{Call, Gateway};
@@ -23,16 +25,16 @@ use fen_book::{Behaviour, CreateAccountStatus, CreateTransferStatus};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// What stands in the place of what somebody may not see.
+/// The placeholder for content that the caller may not see.
 const HIDDEN: &str = "about customers, whom your role does not see";
 
-/// What became of something that was released: in words, and whether anything of it was done.
+/// The outcome of an approved proposal: a description, and whether any part of it took effect.
 struct ProposalOutcome {
     text: String,
     is_done: bool,
 }
 
-/// How often each status came, and whether one of them says that something was done.
+/// Summarises how often each status occurred, and whether any of them indicates success.
 fn summarize_statuses(names: impl Iterator<Item = String>) -> ProposalOutcome {
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     names.for_each(|name| *counts.entry(name).or_default() += 1);
@@ -43,13 +45,13 @@ fn summarize_statuses(names: impl Iterator<Item = String>) -> ProposalOutcome {
     ProposalOutcome { text: parts.collect::<Vec<_>>().join(", "), is_done }
 }
 
-/// What a proposal about roles changes.
+/// Returns the effects of a proposal that changes grants.
 fn grant_effects(directory: &Directory, proposal: &Proposal) -> Vec<ProposalEffect> {
     let order = serde_json::from_str::<AccessCommand>(&proposal.content);
     order.map_or_else(|_| Vec::new(), |order| effects_of_grant(&directory.access, &order))
 }
 
-/// Who looks at proposals.
+/// The user who is viewing proposals.
 struct ProposalReader<'a> {
     directory: &'a Directory,
     principal: Option<&'a Principal>,
@@ -65,7 +67,7 @@ impl ProposalReader<'_> {
         self.principal.is_some_and(|principal| person(principal) == person(&proposal.by))
     }
 
-    /// Whether they may see what it is about.
+    /// Returns whether the user may see the proposal's content.
     fn can_view(&self, proposal: &Proposal, subjects: Option<&Subjects>, lookups: &VisibleState) -> bool {
         let operation = Operation::from_name(&proposal.operation);
         let is_about_customers = operation.is_none_or(Operation::is_about_customers);
@@ -90,7 +92,7 @@ impl ProposalReader<'_> {
             && subjects.loans.iter().all(|loan| lookups.has_loan(*loan) || subjects.products.len() == 1)
     }
 
-    /// Whether they may release it.
+    /// Returns whether the user may approve the proposal.
     fn may_approve(&self, proposal: &Proposal, content: Option<&CommandContent<'_>>) -> bool {
         if self.is_maker(proposal) {
             return false;
@@ -139,7 +141,7 @@ impl ProposalReader<'_> {
 }
 
 impl Gateway {
-    /// All proposals, as the caller may see them.
+    /// Returns all proposals, redacted for the caller.
     pub(super) async fn proposals(&self, call: &Call) -> Result<AccessReply, ServeError> {
         self.authorize_current(Operation::ReadProposals)?;
         let directory = self.context.router.latest_directory(call.deadline).await?;
@@ -157,7 +159,8 @@ impl Gateway {
             && permissions.is_some_and(|permissions| !permissions.is_unrestricted(Permission::ReadCustomers));
         let can_read = !reader.is_enforced() || permissions.is_some_and(|permissions| permissions.has_permission(Permission::ReadCustomers));
         let now = self.now_ms();
-        // Of what has ended, only who reads a part of the customers needs to have looked up whose it was.
+        // The subjects of finished proposals need to be looked up only for callers with a limited customer
+        // scope.
         let needs_lookup = |proposal: &Proposal| can_read && (is_scoped || proposal.status_at(now) == "waiting");
         let subjects = decoded.iter().filter(|(proposal, _)| needs_lookup(proposal));
         let subjects: Vec<Subjects> =
@@ -173,7 +176,7 @@ impl Gateway {
         Ok(AccessReply::Proposals(views.collect()))
     }
 
-    /// Whether somebody may take a proposal back: who made it, or who might release it.
+    /// Checks that the caller may withdraw a proposal: they must be its maker or be able to approve it.
     pub(super) async fn may_withdraw(&self, id: u64, principal: &Principal, call: &Call) -> Result<(), ServeError> {
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let Some(proposal) = directory.access.proposals().get(id) else { return Ok(()) };
@@ -187,8 +190,8 @@ impl Gateway {
             .map_err(forbidden)
     }
 
-    /// A second person lets a proposal be done; it is done at once. Said again it is done again, which changes nothing:
-    /// commands bear ids.
+    /// Approves a proposal as the checker and executes it immediately. A retry executes it again, which is
+    /// idempotent because commands carry ids.
     pub(super) async fn approve(
         &self,
         id: u64,
@@ -245,7 +248,7 @@ impl Gateway {
             Err(ServeError::Rejected(text) | ServeError::Forbidden(text)) => ProposalOutcome { text, is_done: false },
             outcome => outcome?,
         };
-        // Nodes of an earlier release know no refusal of a proposal.
+        // Nodes of earlier releases cannot record a proposal as rejected.
         let supports_rejection = directory.behaviour >= Behaviour::FIFTH.get();
         let rejected = (!outcome.is_done && supports_rejection).then(|| outcome.text.clone());
         self.change_access(AccessChange::Finish { id, refused: rejected }, call).await?;
@@ -260,7 +263,7 @@ impl Gateway {
         )))
     }
 
-    /// Does what was released, and says what became of it.
+    /// Executes an approved proposal and returns its outcome.
     async fn execute_approved(&self, decoded: DecodedProposal, call: &Call) -> Result<ProposalOutcome, ServeError> {
         let summarize =
             |results: Vec<fen_api::wire::Result>| summarize_statuses(results.into_iter().map(|result| result.name));

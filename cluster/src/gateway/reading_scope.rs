@@ -1,13 +1,15 @@
-//! How far somebody reads: to the ledgers and the products of the grants that let them.
+//! Limits a caller's reads to the ledgers and products of their grants.
 //!
-//! What a question names by its id, and the grants do not reach, is not there for its caller. A search finds what they reach. A feed and an export
-//! are of one ledger then: the caller names it, or it is the only one that they have.
+//! An object requested by id that is outside the grants appears not to exist. A search returns only what the
+//! grants cover. A feed or export is limited to one ledger: the one that the caller specifies, or their only
+//! one.
 //!
-//! A scope of products hides other products' loans and what they post. A feed and an export tell all that happens in a ledger, so they ask for a
-//! role that reaches all products.
+//! A product scope hides other products' loans and their postings. A feed or export contains everything in a
+//! ledger, so it requires a role that covers all products.
 //!
-//! Limits: a customer's own statement has the payments of all his loans.
-//! What a call needs to know beside the answer is not held against it: only what its caller may read at all.
+//! Limits: a customer's own statement includes the payments of all their loans. Data that a call reads
+//! internally, apart from its response, is not checked against the scope, only against the caller's general
+//! read permission.
 
 use super::Gateway;
 use crate::directory::{Directory, ProductEntry};
@@ -22,23 +24,23 @@ use fen_book::loan::control::product_bits;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// A caller who does not read everything.
+/// The scope of a caller whose reads are restricted.
 pub(super) struct ReadingScope {
     directory: Arc<Directory>,
     principal: Principal,
     operation: Operation,
-    /// Of the control accounts of loan products, those that they may see; `None` is all.
+    /// The loan products whose control accounts the caller may see, or `None` for all.
     products: Option<BTreeSet<u64>>,
 }
 
-/// The part of a control account's id that names its product.
+/// Returns the part of a control account's id that identifies its product.
 fn product_of_account(account: Option<wire::Uint128>) -> Option<u64> {
     let account = records::wide(account);
     fen_ledger::control_role(AccountId::new(account))?;
     u64::try_from(account & u128::from(u64::MAX)).ok().map(|lower| lower >> 8)
 }
 
-/// The currency and the product of a loan, by its document.
+/// Returns a loan's currency and product from its document.
 pub(super) fn loan_ledger_and_product(directory: &Directory, document: &str) -> (u32, u128) {
     let document: serde_json::Value = serde_json::from_str(document).unwrap_or_default();
     let product = document["product_id"].as_str().and_then(|id| id.parse().ok()).unwrap_or(0);
@@ -46,7 +48,7 @@ pub(super) fn loan_ledger_and_product(directory: &Directory, document: &str) -> 
 }
 
 impl Gateway {
-    /// How far the caller reads; `None` where it is everywhere.
+    /// Returns the caller's read scope, or `None` if it is unrestricted.
     pub(super) fn read_scope(&self, operation: Operation) -> Option<ReadingScope> {
         let principal = Caller::current()?.principal.clone()?;
         let directory = self.context.router.directory();
@@ -67,12 +69,12 @@ impl Gateway {
         Some(scope)
     }
 
-    /// Whether the audit stream knows what a question is about, or has no line for it.
+    /// Returns whether the audit record already has the query's subject, or the call is not audited.
     pub(super) fn has_audit_subject() -> bool {
         Caller::current().is_none_or(|caller| caller.principal.is_none() || caller.has_subject())
     }
 
-    /// Says in the audit stream what a question is about, unless something has said so.
+    /// Sets the query's subject in the audit record, unless it is already set.
     pub(super) fn set_audit_subject(subject: impl FnOnce() -> String) {
         if let Some(caller) = Caller::current().filter(|caller| caller.principal.is_some()) {
             caller.record_subject(subject);
@@ -85,20 +87,22 @@ impl ReadingScope {
         self.directory.access.holders().get(&self.principal)
     }
 
-    /// Whether something of this ledger and product may be read; zero is none.
+    /// Returns whether data of this ledger and product may be read. Zero means none.
     pub(super) fn allows(&self, ledger: u32, product: u128) -> bool {
         let touched = EventAttributes { ledger, product, ..EventAttributes::default() };
         let coverage = self.permissions().map(|permissions| permissions.covers(self.operation.permission(), &touched));
         matches!(coverage, Some(Coverage::Covered | Coverage::AboveLimit(_)))
     }
 
-    /// Whether a payment file may be read. One of several currencies, which has no ledger, is for who reads all.
+    /// Returns whether a payment file may be read. A multi-currency file has no ledger and requires access to
+    /// all ledgers.
     pub(super) fn allows_file(&self, ledger: u32) -> bool {
         let covers_all_ledgers = |permissions: &EffectivePermissions| permissions.ledgers(self.operation.permission()).is_none();
         if ledger == 0 { self.permissions().is_some_and(covers_all_ledgers) } else { self.allows(ledger, 0) }
     }
 
-    /// Whether a transfer may be read: of its ledger, and of a loan only where the loan's product may be.
+    /// Returns whether a transfer may be read: its ledger must be in scope, and for a loan posting also the
+    /// loan's product.
     pub(super) fn allows_transfer(&self, transfer: &wire::Transfer) -> bool {
         let is_visible = |account| {
             let product = self.products.as_ref().zip(product_of_account(account));
@@ -109,7 +113,8 @@ impl ReadingScope {
             && is_visible(transfer.credit_account_id)
     }
 
-    /// Whether they may see what all loans of these ledgers do; of none that is named, those of all.
+    /// Checks that the caller may see all loan activity in these ledgers, or in all ledgers if the list is
+    /// empty.
     pub(super) fn require_all_products(&self, ledgers: &[u32]) -> Result<(), ServeError> {
         let is_requested = |ledger: u32| ledgers.is_empty() || ledgers.contains(&ledger);
         let is_hidden = |entry: &ProductEntry| {
@@ -122,13 +127,13 @@ impl ReadingScope {
         Ok(())
     }
 
-    /// Says to what the caller's grants do not reach.
+    /// Returns the error for a target outside the caller's grants.
     pub(super) fn out_of_scope(&self, target: &str) -> ServeError {
         let (principal, operation, target) = (self.principal.clone(), self.operation, target.to_owned());
         forbidden(Rejection::OutOfScope { principal, operation, subject: target })
     }
 
-    /// The ledger that a question over all customers is about.
+    /// Resolves the ledger to which a query over all customers is restricted.
     pub(super) fn ledger(&self, requested: Option<u32>) -> Result<Option<u32>, ServeError> {
         let scope_error = |target: String| {
             forbidden(Rejection::OutOfScope { principal: self.principal.clone(), operation: self.operation, subject: target })
@@ -143,7 +148,8 @@ impl ReadingScope {
         }
     }
 
-    /// The same for a search in a range of ledgers. Who reads several and names none searches all, and is shown what is theirs.
+    /// Resolves the ledger range of a search. A caller with several ledgers who specifies none searches all
+    /// of them, and the results are filtered to their scope.
     pub(super) fn range(&self, requested: Option<wire::Range>) -> Result<Option<wire::Range>, ServeError> {
         let one =
             requested.filter(|range| range.min == range.max).and_then(|range| u32::try_from(range.min).ok());
@@ -155,13 +161,13 @@ impl ReadingScope {
         Ok(self.ledger(one)?.map_or(requested, |ledger| Some(only(ledger))))
     }
 
-    /// Whether a loan may be read, by its document.
+    /// Returns whether the loan in this document may be read.
     pub(super) fn allows_loan(&self, document: &str) -> bool {
         let (ledger, product) = loan_ledger_and_product(&self.directory, document);
         product != 0 && self.allows(ledger, product)
     }
 
-    /// Whether a product's sums may be read.
+    /// Returns whether a product's totals may be read.
     pub(super) fn allows_product(&self, product: Option<wire::Uint128>, ledger: u32) -> bool {
         self.allows(ledger, records::wide(product))
     }

@@ -1,10 +1,13 @@
-//! Receivables over shards: a claim and its parts are on the debtor's shard, the accounts of its holders may be anywhere.
+//! Receivables across shards. A claim and its parts are stored on the debtor's shard, while its holders'
+//! accounts may be on any shard.
 //!
-//! A payment between accounts that are not both on the debtor's shard is made here: the book has set the part aside, an ordinary
-//! transfer pays under the id that the book chose, and the book hears what became of it.
+//! The gateway makes payments between accounts that are not both on the debtor's shard: the book reserves the
+//! part, an ordinary transfer pays under the id that the book chose, and the outcome is reported back to the
+//! book.
 //!
-//! **Invariant.** Each step may be taken again, by any gateway: the transfer is made once, and the book settles a part once. What one
-//! gateway leaves unfinished, the next sale or day-end takes up.
+//! **Invariant.** Every step is idempotent and may be retried by any gateway: the transfer is created once,
+//! and the book settles a part once. Work that one gateway leaves unfinished is resumed by the next sale or
+//! day-end.
 
 use super::{Call, Gateway, cross_shard_transfers, malformed_response};
 use crate::peer_request::ShardQuestion;
@@ -34,7 +37,7 @@ use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What became of payments.
+/// The status of each payment, by transfer id.
 pub(super) type Payments = BTreeMap<u128, CreateTransferStatus>;
 
 pub(super) fn receivable_of(order: &AgreementOrder) -> Option<&ReceivableOrder> {
@@ -58,14 +61,14 @@ pub(super) fn receivable_of(order: &AgreementOrder) -> Option<&ReceivableOrder> 
     }
 }
 
-/// The accounts that an order about agreements names.
+/// Returns the accounts that an agreement command refers to.
 pub(super) fn accounts_of(order: &AgreementOrder) -> Vec<AccountId> {
     let assignment = receivable_of(order).and_then(|order| order.act.passing());
     let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);
     std::iter::once(order.account_id).chain(holders).collect()
 }
 
-/// The account that is to hold a part.
+/// Returns the account that will hold a part.
 pub(super) fn new_holder(order: &ReceivableOrder) -> Option<AccountId> {
     match &order.act {
         ReceivableAction::Confirm { supplier, .. } => Some(*supplier),
@@ -74,7 +77,7 @@ pub(super) fn new_holder(order: &ReceivableOrder) -> Option<AccountId> {
     }
 }
 
-/// Whether an order sells a part, so that a payment may have to cross shards.
+/// Returns whether a command sells a part, which may require a cross-shard payment.
 pub(super) fn is_sale(order: &AgreementOrder) -> bool {
     receivable_of(order).is_some_and(|order| order.act.sale().is_some())
 }
@@ -87,13 +90,14 @@ fn is_paid(status: CreateTransferStatus) -> bool {
     matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists)
 }
 
-/// Gives an order another answer.
+/// Overwrites a command's result status.
 fn set_status(result: &mut wire::Result, status: AgreementStatus) {
     result.status = u32::from(status.number());
     status.name().clone_into(&mut result.name);
 }
 
-/// Whether seller and buyer both have their accounts on the debtor's shard, which has then paid by itself.
+/// Returns whether both the seller's and the buyer's account are on the debtor's shard, which then made the
+/// payment itself.
 fn is_shard_local(directory: &Directory, group: GroupId, order: &AgreementOrder) -> bool {
     let is_local = |account| match home(account) {
         Home::Slot(slot) => directory.shard_of(slot) == Some(group),
@@ -103,7 +107,7 @@ fn is_shard_local(directory: &Directory, group: GroupId, order: &AgreementOrder)
     assignment.is_none_or(|assignment| is_local(assignment.from) && is_local(assignment.to))
 }
 
-/// Says whether the new holder's account was found on another shard.
+/// Records whether the new holder's account was found on another shard.
 fn mark_remote_holder(order: &mut ReceivableOrder, is_found: bool) {
     match &mut order.act {
         ReceivableAction::Confirm { is_elsewhere, .. } => *is_elsewhere = is_found,
@@ -113,8 +117,8 @@ fn mark_remote_holder(order: &mut ReceivableOrder, is_found: bool) {
 }
 
 impl Gateway {
-    /// Orders about receivables as the debtors' shards need them: each with its debtor, and marked where the new holder's account
-    /// is on another shard and was found there.
+    /// Prepares receivable commands for the debtors' shards: fills in each debtor, and marks the commands
+    /// whose new holder's account was found on another shard.
     pub(super) async fn resolve_holders(
         &self,
         directory: &Directory,
@@ -130,7 +134,8 @@ impl Gateway {
         if receivables().next().is_none() {
             return Ok(orders);
         }
-        // On a single shard every account is there, whatever an order says, and the shard knows who owes a claim.
+        // With a single shard, every account is local whatever the command claims, and the shard knows each
+        // claim's debtor.
         if directory.shards.len() < 2 {
             for order in &mut orders {
                 if let AgreementAction::Receivable(order) = &mut order.act {
@@ -165,7 +170,8 @@ impl Gateway {
         Ok(orders)
     }
 
-    /// Who owes the receivables whose ids some orders are to confirm, where there are any: an id is unique over all shards.
+    /// Returns the debtors of existing receivables whose ids these commands would confirm. An id is unique
+    /// across all shards.
     pub(super) async fn existing_debtors(
         &self,
         directory: &Directory,
@@ -179,7 +185,7 @@ impl Gateway {
         self.debtors(ids.into_iter().collect(), &call.leaders_only()).await
     }
 
-    /// Who owes some claims.
+    /// Returns the debtor of each claim.
     async fn debtors(&self, ids: Vec<u128>, call: &Call) -> Result<BTreeMap<u128, AccountId>, ServeError> {
         if ids.is_empty() {
             return Ok(BTreeMap::new());
@@ -192,14 +198,14 @@ impl Gateway {
         Ok(found.into_iter().flatten().flatten().filter_map(debtor).collect())
     }
 
-    /// A claim, as its debtor's shard has it now.
+    /// Returns a claim's current state from its debtor's shard.
     pub(super) async fn claim(&self, id: u128, call: &Call) -> Result<Option<ReceivableResponse>, ServeError> {
         let found = self.documents(&Report::Receivables(vec![id]), &call.leaders_only()).await?;
         let claim = found.into_iter().flatten().flatten().next();
         claim.map(|json| serde_json::from_str(&json).map_err(|_| malformed_response())).transpose()
     }
 
-    /// The currencies of accounts, by their ids; an account that is not there has none.
+    /// Returns the currency of each account by id, omitting accounts that do not exist.
     pub(super) async fn ledgers(
         &self,
         accounts: BTreeSet<u128>,
@@ -212,7 +218,7 @@ impl Gateway {
         Ok(ledgers.filter_map(|(id, found)| Some((id, found.account?.ledger))).collect())
     }
 
-    /// Pays for parts that were sold over shards, and answers each sale by what became of its payment.
+    /// Pays for parts sold across shards, and sets each sale's result from the outcome of its payment.
     pub(super) async fn pay_for_sales(
         &self,
         sales: Vec<(usize, GroupId, AgreementOrder)>,
@@ -233,7 +239,8 @@ impl Gateway {
                 None => {}
             }
         }
-        // Another gateway may have paid, and it alone has heard how that ended: asked again, the book says so.
+        // Another gateway may have made the payment and received its outcome. Resubmitting the command gets
+        // the outcome from the book.
         let directory = self.context.router.directory();
         unresolved.retain(|(_, (group, order))| !is_shard_local(&directory, *group, order));
         if unresolved.is_empty() {
@@ -251,8 +258,8 @@ impl Gateway {
         Ok(())
     }
 
-    /// The places of transfers that take back what was paid for a part of a claim, and not the part. The claim's shard refuses that where it
-    /// posts something of it; here it is refused where it does not.
+    /// Returns the indexes of transfers that reverse the payment for a part of a claim without returning the
+    /// part. The claim's shard rejects these if it posts one of the legs; this check covers the other cases.
     pub(super) async fn unmatched_price_reversals(
         &self,
         directory: &Directory,
@@ -263,7 +270,7 @@ impl Gateway {
         if directory.shards.len() < 2 {
             return Ok(indexes);
         }
-        // What is done again from an export was whole when it was done first.
+        // Transfers imported from an export were complete when they were first posted.
         let is_new = |(_, event): &(usize, Transfer)| !event.flags.contains(TransferFlags::IMPORTED);
         let events = command_subjects::records::<Transfer>(records).enumerate().filter(is_new);
         let reversals: Vec<(usize, TransferId, TransferId)> =
@@ -284,14 +291,14 @@ impl Gateway {
         Ok(indexes)
     }
 
-    /// Whether a payment is the price of a part that no order brings back under this id.
+    /// Returns whether a payment is the price of a part that no command returns under the reversal's id.
     async fn is_reversed_without_part(
         &self,
         reversal_id: TransferId,
         paid: &Transfer,
         call: &Call,
     ) -> Result<bool, ServeError> {
-        // What took a sale back names that sale's payment, and the first one names the claim.
+        // The reversal of a sale refers to that sale's payment, and the first payment refers to the claim.
         let mut first = *paid;
         while let Some(before) = takes_back(&first) {
             let found = cross_shard_transfers::lookup_transfers(&self.context.router, &[before], call.deadline).await?;
@@ -306,7 +313,8 @@ impl Gateway {
         Ok(has_assignment(paid.id) && !has_assignment(reversal_id))
     }
 
-    /// Makes the payments that books wait for, and tells them; says what became of each.
+    /// Makes the payments that the shards are waiting for and reports the outcomes to them. Returns the
+    /// status of each.
     pub(super) async fn pay_for_receivables(&self, call: &Call) -> Result<Payments, ServeError> {
         let mut payments = Payments::new();
         if self.context.router.directory().shards.len() < 2 {
@@ -333,8 +341,9 @@ impl Gateway {
         }
     }
 
-    /// What is due counts from the day on whose end the debtor's shard asked for it, as it does within one shard: it is booked later, and by
-    /// then further days may have been closed. Accounts that earn nothing need no such day, and a month that is closed keeps its interest.
+    /// Value-dates each due payment to the day at whose end the debtor's shard requested it, as within a
+    /// single shard. It is posted later, by which time more days may have been closed. Accounts that earn no
+    /// interest need no value date, and the interest of a closed month does not change.
     async fn set_value_dates(&self, paid: Vec<&Transfer>, call: &Call) -> Result<(), ServeError> {
         let claims: BTreeSet<u128> = paid.iter().map(|payment| payment.user_data_128).collect();
         if claims.is_empty() {

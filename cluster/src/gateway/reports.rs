@@ -1,4 +1,4 @@
-//! Statements and reports over all shards: each makes its part, and the parts are joined.
+//! Statements and reports across all shards: each shard produces its part, and the parts are merged.
 
 use super::all_shards::{describe_ids, sum};
 use super::merged_statement::{self, ShardCursors, ShardPage};
@@ -22,7 +22,7 @@ use prost::Message;
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// What a document is of.
+/// The ledger and account that a document belongs to.
 #[derive(Default, Deserialize)]
 struct DocumentOwner {
     ledger: Option<u32>,
@@ -35,7 +35,7 @@ impl DocumentOwner {
     }
 }
 
-/// What a report is of, for the audit stream.
+/// Describes a report's subject for the audit stream.
 fn audit_subject(report: &Report) -> String {
     let kind = match report.subject() {
         ReportSubject::Account => "account",
@@ -49,7 +49,8 @@ fn audit_subject(report: &Report) -> String {
     describe_ids(kind, &report.ids())
 }
 
-/// A customer is one person in all currencies, and his limits are of one: who does not read that, hears of none, nor what he has paid in it.
+/// Hides a customer's limits, and the amounts paid against them, from a caller who may not read their
+/// currency. A customer spans all currencies, but the limits are in one.
 fn hide_limits(scope: &ReadingScope, json: &mut String) {
     let Ok(mut agreements) = serde_json::from_str::<AgreementsResponse>(json) else { return };
     let Some(customer) = agreements.customer.as_mut().filter(|customer| !scope.allows(customer.ledger, 0)) else {
@@ -68,7 +69,7 @@ fn read<M: Message + Default>(response: Bytes) -> Result<M, ServeError> {
 }
 
 impl Gateway {
-    /// What a report finds on all shards, as far as the caller's grants reach.
+    /// Runs a report on all shards, filtered by the caller's grants.
     pub(super) async fn report(
         &self,
         report: &Report,
@@ -93,14 +94,15 @@ impl Gateway {
         report.join(fetch_shard_pages).map_err(|_| malformed_response())
     }
 
-    /// What each shard finds that can have an answer: the line travels on as a client writes it.
+    /// Collects the documents from each shard that can have results. The query is forwarded in the same text
+    /// form that clients use.
     pub(super) async fn documents(
         &self,
         report: &Report,
         call: &Call,
     ) -> Result<Vec<Vec<Option<String>>>, ServeError> {
         let query = if let Report::Loans(ids) = report {
-            // Nodes of the first releases know it by this name.
+            // Nodes of the first releases support only this form of the query.
             ShardQuestion::Loans(super::execute::ids(ids.iter().copied()))
         } else {
             ShardQuestion::Report(wire::Command { json: report.line() })
@@ -119,7 +121,8 @@ impl Gateway {
         responses.into_iter().map(part).collect()
     }
 
-    /// Leaves out what the caller's grants do not reach: by the ledger that a document names, or else that of its account.
+    /// Removes the documents outside the caller's grants, based on the ledger that a document specifies or
+    /// else its account's ledger.
     async fn filter_by_scope(
         &self,
         scope: &ReadingScope,
@@ -140,7 +143,8 @@ impl Gateway {
         Ok(())
     }
 
-    /// A page of a statement: of a customer's account from its shard, of one of the bank's own from all of them.
+    /// Returns a statement page: from one shard for a customer account, or from all shards for one of the
+    /// bank's own accounts.
     pub(crate) async fn statement(
         &self,
         request: wire::StatementRequest,
@@ -181,7 +185,7 @@ impl Gateway {
         }
     }
 
-    /// Each shard's part of a page.
+    /// Fetches each shard's part of a page.
     async fn fetch_shard_pages(
         &self,
         shards: &[GroupId],
@@ -195,7 +199,8 @@ impl Gateway {
                 wire::StatementRequest { after: after.clone().unwrap_or_default(), ..request.clone() };
             let page: wire::Statement =
                 read(self.read_shard(*shard, &ShardQuestion::Statement(query), call).await?)?;
-            // What the part had where its page begins: at the end of what was told before.
+            // The shard's balance at the start of its page is the closing balance of what was already
+            // returned.
             let before = match cursors.prior_balances_request(shard.0, request) {
                 None => page.opening,
                 Some(query) => {
@@ -209,7 +214,7 @@ impl Gateway {
         join_all(requests).await.into_iter().collect()
     }
 
-    /// A loan's postings, from the shard that has it; nothing where none has.
+    /// Returns a loan's postings from the shard that holds it, or `None` if no shard does.
     pub(crate) async fn loan_statement(
         &self,
         request: wire::LoanStatementRequest,
@@ -231,7 +236,8 @@ impl Gateway {
         Ok(None)
     }
 
-    /// The sums of accounts. The bank's own are netted over all shards before they are summed.
+    /// Returns the account totals. The bank's own accounts are netted across all shards before they are
+    /// summed.
     pub(crate) async fn general_ledger(
         &self,
         request: wire::GeneralLedgerRequest,
@@ -261,7 +267,7 @@ impl Gateway {
         Ok(wire::GeneralLedger { lines: lines.iter().map(reports::line_message).collect() })
     }
 
-    /// The loan book of all shards.
+    /// Returns the loan portfolio of all shards.
     pub(crate) async fn portfolio(&self, call: &Call) -> Result<Portfolio, ServeError> {
         let mut total: Option<Portfolio> = None;
         let scope = self.read_scope(Operation::ReadSums);
@@ -279,7 +285,7 @@ impl Gateway {
         total.ok_or_else(malformed_response)
     }
 
-    /// How far day-end is on all shards.
+    /// Returns the day-end status across all shards.
     pub(crate) async fn day_end_status(&self, call: &Call) -> Result<DayEndStatus, ServeError> {
         let mut total: Option<DayEndStatus> = None;
         for (_group, response) in self.query_all(&ShardQuestion::DayEndStatus, call).await? {

@@ -1,10 +1,12 @@
-//! REST for people and tools: the words of `fen exec`, in HTTP. The description is served at `/v1/openapi.json`.
+//! The REST API for users and tools: the JSON format of `fen exec` over HTTP. Its description is served at
+//! `/v1/openapi.json`.
 //!
-//! A body is what follows `op` in a command of `fen exec`; an answer is the line that `fen exec` prints. What is wrong
-//! with a body is answered 400, with the field's path. A refusal by the book is an outcome, as everywhere: 200, and a
-//! status for each event. What the caller's grants do not allow is 403, and a caller who names nobody 401. `Busy` is 503 with
-//! `Retry-After`; a full disk is 507. `Fen-Timeout-Ms` says how long the caller waits; `Fen-Read: member` lets any member
-//! answer a read, which then bears `Fen-Age-Ms`. `Fen-Numbers: text` writes whole numbers that can pass 2^53 as strings.
+//! A request body is a `fen exec` command without its `op` field, and a response is the line that `fen exec`
+//! prints. An invalid body returns 400 with the path of the field. A rejection by the ledger is a normal
+//! result, as everywhere: 200 with a status for each event. A request that the caller's grants do not allow
+//! returns 403, and an unauthenticated one 401. `Busy` is 503 with `Retry-After`, and a full disk is 507.
+//! `Fen-Timeout-Ms` sets the timeout. `Fen-Read: member` lets any replica serve a read, and the response then
+//! carries `Fen-Age-Ms`. `Fen-Numbers: text` encodes integers that can exceed 2^53 as strings.
 
 mod body;
 mod openapi;
@@ -34,14 +36,14 @@ use routes::Parameter;
 use std::time::Duration;
 
 const BODY_BYTES_MAX: usize = REQUEST_MB_MAX << 20;
-/// Says how long the caller waits, in milliseconds.
+/// The header that sets the caller's timeout, in milliseconds.
 const TIMEOUT_KEY: &str = "fen-timeout-ms";
-/// Asks for whole numbers that can pass 2^53 as strings.
+/// The header that requests integers that can exceed 2^53 as strings.
 const NUMBERS_KEY: &str = "fen-numbers";
-/// Entries of an account that are shown where the caller says nothing.
+/// The default number of account entries returned.
 const DEFAULT_LIMIT: &str = "100";
 
-/// All paths.
+/// Builds the router for all REST paths.
 pub(crate) fn routes(gateway: Gateway) -> Router {
     let reports = Report::ROUTES.iter().fold(Router::new(), |router, route| {
         let handler = move |gateway, path, query, headers| report(route, gateway, path, query, headers);
@@ -84,7 +86,7 @@ pub(crate) fn routes(gateway: Gateway) -> Router {
         .with_state(gateway)
 }
 
-/// Answers in the form of numbers that the caller asks for by [`NUMBERS_KEY`].
+/// Middleware that converts numbers in the response to the form requested by [`NUMBERS_KEY`].
 async fn exact_numbers(request: Request, next: Next) -> Response {
     match request.headers().get(NUMBERS_KEY).map(HeaderValue::as_bytes) {
         None => return next.run(request).await,
@@ -94,7 +96,7 @@ async fn exact_numbers(request: Request, next: Next) -> Response {
     let (mut parts, body) = next.run(request).await.into_parts();
     match parts.headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes) {
         Some(b"application/json") => {}
-        // A feed has no end. It comes in whole lines.
+        // A feed is unbounded, so convert it as a stream. Each chunk consists of complete lines.
         Some(b"application/x-ndjson") => {
             let lines = body.into_data_stream();
             let lines = lines.map_ok(|lines| Bytes::from(quote_large_numbers(&String::from_utf8_lossy(&lines))));
@@ -110,7 +112,7 @@ async fn exact_numbers(request: Request, next: Next) -> Response {
     Response::from_parts(parts, Body::from(quote_large_numbers(&text)))
 }
 
-/// How long the caller waits, and who may answer.
+/// Reads the timeout and read consistency from the request headers.
 fn call_from_headers(headers: &HeaderMap) -> Call {
     let text = |key: &str| headers.get(key).and_then(|value| value.to_str().ok());
     let timeout = text(TIMEOUT_KEY).and_then(|text| text.parse().ok()).map(Duration::from_millis);
@@ -121,7 +123,7 @@ fn json(status: StatusCode, body: String) -> Response {
     (status, [(header::CONTENT_TYPE, "application/json")], body).into_response()
 }
 
-/// `{"error": {"field", "reason"}}`
+/// Builds an error response: `{"error": {"field", "reason"}}`.
 pub(crate) fn error(status: StatusCode, field: &str, reason: &str) -> Response {
     let mut body = "{\"error\":{\"field\":".to_owned();
     write_text(&mut body, field);
@@ -131,7 +133,7 @@ pub(crate) fn error(status: StatusCode, field: &str, reason: &str) -> Response {
     json(status, body)
 }
 
-/// Where there is no page. Calls in gRPC have words of their own for it.
+/// Handles an unknown path. gRPC calls get a gRPC status instead of JSON.
 pub(crate) async fn not_found(headers: HeaderMap) -> Response {
     let kind = headers.get(header::CONTENT_TYPE);
     if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
@@ -140,7 +142,8 @@ pub(crate) async fn not_found(headers: HeaderMap) -> Response {
     error(StatusCode::NOT_FOUND, "", "there is no such page; /v1/openapi.json lists them")
 }
 
-/// Beside an answer that says "ask again": the node has too much to do. Programs hear the same of one without a leader; figures tell them apart.
+/// A response extension that marks a retryable error as caused by overload. Clients get the same status when
+/// there is no leader; this lets metrics distinguish the two.
 #[derive(Clone, Copy)]
 pub(super) struct Overloaded;
 
@@ -154,7 +157,7 @@ fn error_response(error_response: &ExecuteError) -> Response {
         }
         ExecuteError::Serve(fault) => {
             let mut response = error(StatusCode::SERVICE_UNAVAILABLE, "", &fault.to_string());
-            // Whole seconds are all that the header knows; the other one says it more exactly.
+            // `Retry-After` has a resolution of seconds, so a second header gives the precise delay.
             response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));
             response.headers_mut().insert(fen_api::RETRY_KEY, HeaderValue::from(RETRY_MS));
             if *fault == ServeError::Busy {
@@ -165,7 +168,7 @@ fn error_response(error_response: &ExecuteError) -> Response {
     }
 }
 
-/// Carries a command out and answers its reply, as `shown` makes it of the line.
+/// Executes a command and converts its reply line to a response with `render`.
 async fn execute_command(
     gateway: &Gateway,
     headers: &HeaderMap,
@@ -189,7 +192,7 @@ fn ok_json(reply: String) -> Response {
     json(StatusCode::OK, reply)
 }
 
-/// The only result of a reply; 404 where there is none.
+/// Responds with the single result of a reply, or 404 if there is none.
 fn single_result(reply: &str) -> Response {
     let results = reply.find("\"results\":[").and_then(|offset| reply.get(offset + 11..reply.len().checked_sub(2)?));
     match results {
@@ -198,11 +201,11 @@ fn single_result(reply: &str) -> Response {
     }
 }
 
-/// The command that a body is, under its op; or what is wrong with it.
+/// Converts a request body into a command with the given `op`, or returns a validation error.
 fn command_with_op(op: &str, body: &[u8]) -> Result<String, FieldError> {
     let text = std::str::from_utf8(body)
         .map_err(|error| Place::Root.error(format!("not UTF-8 after byte {}", error.valid_up_to())))?;
-    // Read once for itself, so that a column in what is wrong is the body's own.
+    // Parse the body on its own first, so that columns in error messages refer to the body.
     parse(text).map_err(|malformed| Place::Root.error(malformed.to_string()))?;
     let Some(fields) = text.trim_start().strip_prefix('{') else {
         return Err(Place::Root.error("must be an object"));
@@ -225,27 +228,27 @@ async fn command(State(gateway): State<Gateway>, headers: HeaderMap, FullBody(bo
     }
 }
 
-/// A page that takes what follows `op` in a command of `fen exec`.
+/// Creates a POST handler whose body is a `fen exec` command without its `op` field.
 fn command_route(op: &'static str) -> MethodRouter<Gateway> {
     post(async move |State(gateway): State<Gateway>, headers: HeaderMap, FullBody(body): FullBody| {
         post_as(op, &gateway, &headers, &body).await
     })
 }
 
-/// What is asked of a page that answers JSON.
+/// A request to an endpoint that returns JSON.
 #[derive(Clone, Copy)]
 struct PageRequest<'a> {
     gateway: &'a Gateway,
     call: &'a Call,
-    /// What its path names, if it names something.
+    /// The id in the path, if there is one.
     id: &'a str,
     query: &'a ReportQuery<'a>,
 }
 
-/// Nothing where there is none with the id.
+/// A JSON response body, or `None` if the id does not exist.
 type PageResponse<'a> = BoxFuture<'a, Result<Option<String>, ExecuteError>>;
 
-/// A page that answers JSON, with what may follow its question mark.
+/// Creates a GET handler that returns JSON and accepts the given query parameters.
 fn json_route(parameters: &'static [Parameter], handler: fn(PageRequest<'_>) -> PageResponse<'_>) -> MethodRouter<Gateway> {
     get(
         async move |State(gateway): State<Gateway>,
@@ -276,12 +279,12 @@ async fn loan_event(
     post_as(&op, &gateway, &headers, &body).await
 }
 
-/// A look-up of one id. The id goes into the command as a string, so that its mistakes are named as there.
+/// Looks up one id. The id is passed to the command as a string, so that it is validated as in `fen exec`.
 async fn lookup_one(op: &str, gateway: &Gateway, headers: &HeaderMap, id: &str) -> Response {
     let mut command = format!("{{\"op\":\"{op}\",\"ids\":[");
     write_text(&mut command, id);
     command.push_str("]}");
-    // The mistake is in the path, not in the command that is made of it.
+    // Report an invalid id against the path, not against the generated command.
     if let Err(invalid) = fen_json::id(&Json::Text(id.into()), &Place::Root.field("id")) {
         return error_response(&ExecuteError::Invalid(invalid));
     }
@@ -302,7 +305,7 @@ fn lookup_route(op: &'static str) -> MethodRouter<Gateway> {
     )
 }
 
-/// A report of `fen exec`, asked for with what its path names.
+/// Serves a `fen exec` report for the id in the path.
 async fn report(
     route: &'static ReportRoute,
     State(gateway): State<Gateway>,
@@ -329,7 +332,8 @@ async fn report(
     }
 }
 
-/// What a filter finds of an account. Its mistakes are named as the path and the query have them.
+/// Creates a handler that lists the entries of an account that match a filter. Errors use the field names of
+/// the path and query string.
 fn account_entries_route(op: &'static str) -> MethodRouter<Gateway> {
     get(
         async move |State(gateway): State<Gateway>,
@@ -358,7 +362,8 @@ fn account_entries_route(op: &'static str) -> MethodRouter<Gateway> {
     )
 }
 
-/// A filter of `fen exec` from a query: `limit=20&reversed=true`. What is not said is both sides, and 100 entries.
+/// Builds a `fen exec` filter from a query string such as `limit=20&reversed=true`. The defaults are both
+/// debits and credits, and 100 entries.
 fn filter_command(op: &str, id: &str, query: &str) -> String {
     let mut command = format!("{{\"op\":\"{op}\",\"filter\":{{\"account_id\":");
     write_text(&mut command, id);

@@ -1,4 +1,5 @@
-//! What operators order where there are two sites, and whom a site answers that another one has taken the place of.
+//! Operator commands for a two-site deployment, and the calls that a fenced site still serves after a
+//! failover.
 
 use super::metrics_page::{Gauges, label, seconds};
 use super::{Call, Gateway, cross_shard_transfers, status};
@@ -16,22 +17,23 @@ use fen_book::{Transfer, TransferId};
 use std::collections::BTreeMap;
 use tonic::Status;
 
-/// Payments and accounts of one answer, but for those of a page that is begun.
+/// Maximum number of payments and accounts in one response, except that a started feed page is completed.
 const LOST_PAGE_MAX: usize = 2_048;
 
-/// Calls that a site answers that is shut out: how it stands, and what it has done that the other one has not.
+/// Returns whether a fenced site serves this call. It serves only its status and the changes that the other
+/// site is missing.
 fn is_served_when_fenced(call: &str) -> bool {
     call.starts_with("Cluster/")
         || call.starts_with("/grpc.")
         || ["/metrics", "/healthz", "/readyz"].contains(&call)
 }
 
-/// Why a call is not answered on this site.
+/// Returns the reason why this site rejects a call, if it does.
 pub(super) fn rejection_reason(context: &NodeContext, call: &str) -> Option<String> {
     context.router.fence().filter(|_| !is_served_when_fenced(call)).map(|fence| fence.message())
 }
 
-/// An answer of a standby says how old it is.
+/// Adds a standby site's replication lag to the staleness header of a response.
 pub(super) fn add_staleness(context: &NodeContext, response: &mut Response) {
     let Some(standby) = context.standby_status(&context.router.directory()) else { return };
     let replica_age_ms = response.headers().get(AGE_KEY).and_then(|age| age.to_str().ok()?.parse::<u64>().ok());
@@ -41,7 +43,7 @@ pub(super) fn add_staleness(context: &NodeContext, response: &mut Response) {
     }
 }
 
-/// How far a standby is behind, and whether a site is shut out, for Prometheus.
+/// Adds the Prometheus gauges for standby lag and fencing.
 pub(super) fn add_metrics(context: &NodeContext, gauges: &mut Gauges) {
     if let Some(standby) = context.standby_status(&context.router.directory()) {
         let help = "On a standby site: how long ago that was done which it has not followed yet";
@@ -60,7 +62,7 @@ impl Gateway {
         self.context.router.latest_directory(call.deadline).await.map(drop)
     }
 
-    /// The standby takes over, or waits for a second person who wants that.
+    /// Promotes the standby site, or records the request until a second operator approves it.
     pub(super) async fn promote(&self, request: wire::PromoteRequest, call: &Call) -> Result<(), Status> {
         let directory = self.context.router.latest_directory(call.deadline).await.map_err(status)?;
         if directory.standby.is_none()
@@ -92,7 +94,7 @@ impl Gateway {
         Ok(())
     }
 
-    /// This site serves nobody any more.
+    /// Fences this site, so that it stops serving clients.
     pub(super) async fn fence(&self, request: wire::FenceRequest, call: &Call) -> Result<(), Status> {
         let cluster_id = self.context.cluster_id();
         let is_own = u128::from_str_radix(&request.cluster, 16).ok() == u128::from_str_radix(cluster_id, 16).ok();
@@ -106,7 +108,7 @@ impl Gateway {
         Ok(())
     }
 
-    /// A page of what this site has done behind a position of its feed.
+    /// Returns a page of the changes that this site made after a feed position.
     pub(super) async fn lost_changes(
         &self,
         request: wire::LostRequest,
@@ -141,14 +143,15 @@ impl Gateway {
         }
         let ids: Vec<TransferId> = records.keys().copied().collect();
         let resolved = cross_shard_transfers::lookup_transfers(&self.context.router, &ids, call.deadline).await?;
-        // One that is not decided yet is told as it lies there.
+        // An undecided payment is returned as stored.
         let payments = records.into_values().zip(resolved).map(|(record, resolved)| resolved.unwrap_or(record));
         reply.transfers = payments.map(|payment| records::transfer_message(&payment)).collect();
         Ok(reply)
     }
 }
 
-/// The payment that a record is of; nothing for what the payee's shard has of one that comes from another.
+/// Returns the id of the payment that a record belongs to, or `None` for the payee shard's record of a
+/// cross-shard payment.
 fn payment_of(record: &Transfer) -> Option<TransferId> {
     if is_clearing(record.debit_account_id) {
         return None;

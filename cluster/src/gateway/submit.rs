@@ -1,4 +1,4 @@
-//! Commands on their way in: split by shard, passed to each part's leader, their answers joined again.
+//! Command submission: splits a command by shard, forwards each part to its leader and merges the responses.
 
 use super::{Call, Gateway, not_bootstrapped, malformed_response};
 use crate::peer_request::{self, PeerRequest, ShardQuestion};
@@ -21,11 +21,11 @@ use futures_util::future::join_all;
 use prost::Message;
 use std::collections::BTreeMap;
 
-/// An answer's bytes, and who gave it.
+/// A response's bytes and the node that produced it.
 type SubmitReply = Result<(Bytes, Option<NodeId>), ServeError>;
 
 impl Gateway {
-    /// Accounts and transfers in packed records; answered by packed results.
+    /// Submits accounts or transfers as packed records and returns packed results.
     pub(super) async fn submit_records(&self, kind_number: u16, records: Bytes, call: &Call) -> SubmitReply {
         let events = records.len() / RECORD_BYTES;
         if records.len() != events * RECORD_BYTES {
@@ -76,7 +76,7 @@ impl Gateway {
         }
     }
 
-    /// A command to one shard.
+    /// Submits a command to one shard.
     pub(super) async fn submit_to(
         &self,
         group: GroupId,
@@ -126,7 +126,8 @@ impl Gateway {
         Ok(responses)
     }
 
-    /// On which shards transfers are, such as the pending ones that a batch ends without naming an account.
+    /// Finds the shards that hold the given transfers, such as pending transfers that a batch posts or voids
+    /// without naming an account.
     pub(super) async fn locate_pending_transfers(
         &self,
         pending_ids: &[TransferId],
@@ -144,7 +145,7 @@ impl Gateway {
             let transfers: wire::Transfers = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
             for (pending, entry) in pending_ids.iter().zip(&transfers.found) {
                 let Some(message) = &entry.transfer else { continue };
-                // Two shards that were one both know it. It is for one of them to end it.
+                // After a split both shards have the record, but only one of them may post or void it.
                 let record = records::transfer(message).map_err(ServeError::Unavailable)?;
                 let home = keeper(&record).and_then(|slot| directory.shard_of(slot));
                 if home.is_none_or(|home| home == group) || !found.contains_key(pending) {
@@ -155,7 +156,7 @@ impl Gateway {
         Ok(found)
     }
 
-    /// Transfers with receipts.
+    /// Submits transfers and returns their receipts.
     pub(super) async fn submit_with_receipts(&self, records: Bytes, call: &Call) -> Result<wire::Receipts, ServeError> {
         let content = CommandContent::Records(kind::CREATE_TRANSFERS_WITH_BALANCES, &records);
         self.authorize_and_run(content, call, || self.receipts_admitted(&records, call)).await
@@ -176,7 +177,7 @@ impl Gateway {
         Ok(wire::Receipts { receipts: submit_with_receipts })
     }
 
-    /// Accounts with limits and opening balances.
+    /// Opens accounts with limits and opening balances.
     pub(super) async fn submit_openings(&self, records: Bytes, call: &Call) -> Result<wire::Openings, ServeError> {
         let content = CommandContent::Records(kind::OPEN_ACCOUNTS, &records);
         self.authorize_and_run(content, call, || self.openings_admitted(&records, call)).await
@@ -190,7 +191,7 @@ impl Gateway {
         Ok(wire::Openings { openings: submit_openings })
     }
 
-    /// Changes of limits.
+    /// Submits limit changes.
     pub(super) async fn submit_limits(&self, records: Bytes, call: &Call) -> Result<wire::Results, ServeError> {
         let content = CommandContent::Records(kind::SET_LIMITS, &records);
         self.authorize_and_run(content, call, || self.limits_admitted(&records, call)).await
@@ -204,7 +205,7 @@ impl Gateway {
         Ok(wire::Results { results })
     }
 
-    /// Ends of chains.
+    /// Posts or voids chains of reservations.
     pub(super) async fn submit_chain_ends(
         &self,
         records: Bytes,
@@ -230,7 +231,7 @@ impl Gateway {
 }
 
 impl Gateway {
-    /// Sends orders, each to its shard, and answers in their order.
+    /// Sends each command to its shard and returns the results in the original order.
     pub(super) async fn submit_orders<T>(
         &self,
         orders: Vec<(GroupId, T)>,
@@ -257,7 +258,7 @@ impl Gateway {
     }
 }
 
-/// What is answered to events that no shard was asked about.
+/// Builds the receipts of events that were not sent to any shard.
 fn receipts_of(unroutable: &Unrouted) -> Bytes {
     let receipt = |status: CreateTransferStatus| wire::Receipt {
         status: u32::from(status.number()),
@@ -267,7 +268,7 @@ fn receipts_of(unroutable: &Unrouted) -> Bytes {
     Bytes::from(wire::Receipts { receipts: unroutable.statuses().map(receipt).collect() }.encode_to_vec())
 }
 
-/// The parts' answers in the batch's order.
+/// Merges the responses of the parts into the batch's order.
 pub(super) fn merge_responses<M: Message + Default, T>(
     events: usize,
     parts: &[(Vec<usize>, Bytes)],

@@ -1,5 +1,6 @@
-//! Every member of every shard adds its books up again, the members are held against each other, and the shards too.
-//! Loans are looked at in calls of their own, some at a time: a fold takes its time, and payments go on in between.
+//! Cluster verification: every replica of every shard recalculates its ledger, then replicas are compared
+//! with each other, and so are shards. Loans are verified in separate calls, a batch at a time, because
+//! folding their events is slow and payments must continue in between.
 
 use super::{Call, Gateway, not_bootstrapped};
 use crate::peer_request::{self, PeerRequest, ShardQuestion};
@@ -15,31 +16,33 @@ use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Between two rounds, while members are at different places of their log.
+/// The delay between two rounds while replicas are at different log positions.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
-/// For so long members may keep moving before they are compared as they are.
+/// The maximum number of rounds to wait for replicas to converge before comparing them as they are.
 const ROUNDS_MAX: u32 = 20;
-/// Over so long a shard's pace is measured.
+/// The interval over which a shard's write rate is measured.
 const RATE_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
-/// So much of a call is left for comparing members, once their history is added up.
+/// The part of a call's deadline reserved for comparing replicas after their history is recalculated.
 const COMPARISON_RESERVE: Duration = Duration::from_secs(20);
-/// Who gives no answer for so long is at work; a member that refuses, or that is away, says so sooner.
+/// A replica that has not responded after this long is considered busy. One that rejects the request or is
+/// down fails sooner.
 const BUSY_THRESHOLD: Duration = Duration::from_secs(30);
-/// A member that is at work answers a small question within this.
+/// The time within which a busy replica still responds to a cheap query.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
-/// A member that has just started may take so long to have what the others have.
+/// The time that a newly started replica may take to catch up.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl Gateway {
-    /// What all members found, and what is wrong between them.
+    /// Returns the audit results of all replicas and any inconsistencies between them.
     pub(super) async fn verify(&self, call: &Call) -> Result<wire::VerifyReply, ServeError> {
         let directory = self.context.router.directory();
         if !directory.is_initialised() {
             return Err(not_bootstrapped());
         }
-        // A node that its peers refuse says so at once.
+        // Fail immediately if this node's peers reject it.
         let directory = self.context.router.latest_directory(call.deadline).await?;
-        // At first what takes its time and holds up nobody: on a long history longer than a call may, so the client asks again.
+        // Start with the slow part, which blocks no other work. On a long history it outlasts a call's
+        // deadline, so the client retries.
         let replicas = directory
             .shards
             .iter()
@@ -54,7 +57,8 @@ impl Gateway {
             ..wire::VerifyReply::default()
         };
         for (position, shard) in directory.shards.iter().enumerate() {
-            // Each has its part of the time that is left: a member that can't answer now silences no other shard.
+            // Each shard gets a share of the remaining time, so that an unresponsive replica does not starve
+            // the other shards.
             let shards_remaining = u32::try_from(directory.shards.len() - position).unwrap_or(u32::MAX);
             let remaining = call.deadline.saturating_duration_since(Instant::now());
             let deadline = Instant::now() + remaining / shards_remaining.saturating_add(1);
@@ -72,7 +76,7 @@ impl Gateway {
         Ok(reply)
     }
 
-    /// A member looks at some of its loans.
+    /// Verifies a batch of loans on one replica.
     pub(super) async fn verify_loans(
         &self,
         request: wire::VerifyLoansRequest,
@@ -84,7 +88,8 @@ impl Gateway {
         peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
 
-    /// What is wrong with the registry of payment files and standing instructions, which the directory's group keeps.
+    /// Returns the inconsistencies in the registry of payment files and standing instructions, which the
+    /// directory group stores.
     async fn verify_files(&self, deadline: Instant) -> Result<Vec<String>, ServeError> {
         let mut errors = Vec::new();
         let mut after = None;
@@ -121,7 +126,8 @@ impl Gateway {
         }
     }
 
-    /// An entry of a shard's log that is still to come, behind which its members can be compared; `None` where the log stands still.
+    /// Returns a future log index after which a shard's replicas can be compared, or `None` if the log is
+    /// idle.
     async fn future_log_index(&self, group: GroupId, round: u32, deadline: Instant) -> Option<u64> {
         let index = async || {
             let response = self.context.router.request(group, &PeerRequest::ReadIndex, deadline).await.ok()?;
@@ -131,24 +137,24 @@ impl Gateway {
         tokio::time::sleep(RATE_SAMPLE_INTERVAL).await;
         let now = index().await?;
         let entries_per_interval = now.saturating_sub(before);
-        // Time enough for all members to hear of it, and more with each round.
+        // Leave enough time for the request to reach all replicas, and more in each round.
         (entries_per_interval > 0).then(|| now + (entries_per_interval << round.min(8)))
     }
 
-    /// Has a member add up its sealed history; `false` while it is at it. One that does not know the question does it when it is asked what
-    /// it finds.
+    /// Makes a replica recalculate its sealed history, and returns `false` while that is still running. A
+    /// replica that does not support this query does the work during the audit query instead.
     async fn recalculate_history(&self, (node, group): (NodeId, GroupId), deadline: Instant) -> bool {
         let started_at = Instant::now();
         let result = self.context.router.query_replica(node, group, &ShardQuestion::AuditHistory, deadline).await;
         if result.is_ok() || started_at.elapsed() < BUSY_THRESHOLD {
             return true;
         }
-        // One that hangs answers nothing else either, and is named when members are compared.
+        // A hung replica fails this query too, and is reported when the replicas are compared.
         let probe_deadline = Instant::now() + PROBE_TIMEOUT;
         self.context.router.query_replica(node, group, &ShardQuestion::BusinessDate, probe_deadline).await.is_err()
     }
 
-    /// What a member finds in its own books; until some moment it is asked again if it does not say.
+    /// Returns a replica's audit of its own ledger, retrying failed requests until `until`.
     async fn audit_replica(
         &self,
         (node, group): (NodeId, GroupId),
@@ -164,7 +170,8 @@ impl Gateway {
         }
     }
 
-    /// Asks all members of a shard until they answer for the same place of their log: one digest then.
+    /// Queries all replicas of a shard until they respond for the same log position, where their digests must
+    /// match.
     async fn verify_shard(
         &self,
         group: GroupId,
@@ -192,8 +199,8 @@ impl Gateway {
                     Err(error) => errors.push(error),
                 }
             }
-            // What a payment between shards leaves behind is cleared without a command of the book's: for a moment the members of a shard
-            // differ at one count of commands. Books that do differ, go on differing.
+            // The leftovers of a cross-shard payment are cleared without a book command, so replicas can
+            // briefly differ at the same command count. A real divergence persists.
             let is_converged = replicas
                 .windows(2)
                 .all(|pair| (pair[0].commands, &pair[0].digest) == (pair[1].commands, &pair[1].digest));
@@ -221,7 +228,8 @@ fn skipped_command_message(listed: &SkippedCommand) -> wire::PassedOver {
     }
 }
 
-/// What is wrong between the members of one shard. While its log stands still, those that have caught up are at one place of it.
+/// Returns the inconsistencies between the replicas of one shard. While the log is idle, all caught-up
+/// replicas must be at the same position.
 fn differences(group: GroupId, replicas: &[wire::MemberAudit], is_idle: bool) -> Vec<String> {
     let mut errors = Vec::new();
     for (position, one) in replicas.iter().enumerate() {

@@ -1,9 +1,11 @@
-//! What a node needs to judge its callers: whose tokens it believes, the audit stream, and what peers tell each other of who asks.
+//! A node's access control state: the trusted token issuer, the audit stream, and the caller identity that
+//! peers pass to each other.
 //!
-//! What a call may do follows from the grants in the directory, as this node has it (`directory/command_content.rs`). Nodes forward
-//! only what has passed, over connections of their own, which no client's certificate opens. What enters a shard's log is judged
-//! once more there, by every replica and the grants at that place (`shard/books/grants.rs`); before the behaviour that knows
-//! that, by the other node where it has heard of newer grants.
+//! A call is authorised against the grants in this node's copy of the directory
+//! (`directory/command_content.rs`). Nodes forward only authorised requests, over peer connections that no
+//! client certificate can open. Every replica authorises a command again when it enters a shard's log,
+//! against the grants at that log position (`shard/books/grants.rs`). In earlier behaviour versions, the
+//! receiving node does so instead if it has newer grants.
 
 mod keys;
 
@@ -33,28 +35,29 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 use tokio::sync::OwnedMutexGuard;
 
-/// Where the audit stream lies among a node's data.
+/// The subdirectory of a node's data directory that holds the audit stream.
 const AUDIT_DIRECTORY: &str = "audit";
 
-/// One call of a person at a time looks at their sums and adds to them.
+/// A per-user lock, so that only one call at a time reads and updates that user's daily totals.
 type DailyTotalsLock = Arc<tokio::sync::Mutex<Vec<DaySum>>>;
 
-/// People whose sums are kept at hand.
+/// The maximum number of users whose daily totals are cached.
 const CACHED_USERS_MAX: usize = 4_096;
 
-/// What a node needs to know who asks, and to remember it.
+/// The state that a node needs to authenticate and audit callers.
 pub(crate) struct NodeAccess {
     node: u64,
     issuer: Option<keys::WatchedIssuer>,
     audit: Option<AuditLog>,
-    /// Refusals to come, told once a minute.
+    /// Limits the reports of would-be rejections to one a minute.
     repeats: LogRateLimiter,
-    /// People whose day is held against a sum, with their sums as this node has heard of them last.
+    /// The users with a daily limit, and their totals as last seen by this node.
     daily_totals: Mutex<HashMap<Principal, DailyTotalsLock>>,
 }
 
 impl NodeAccess {
-    /// For a node that clients can reach, with its data in this folder, where so much of the audit trail is kept.
+    /// Creates the state for a node that clients can reach, given its data directory and the retention limits
+    /// of the audit trail.
     pub(crate) fn open(
         node: u64,
         (data, retention): (&Path, AuditFileLimits),
@@ -65,29 +68,29 @@ impl NodeAccess {
         Ok(Self { audit: Some(audit), issuer, ..Self::internal(node) })
     }
 
-    /// For a node that nobody reaches from outside.
+    /// Creates the state for a node that is not reachable externally.
     pub(crate) fn internal(node: u64) -> Self {
         Self { node, issuer: None, audit: None, repeats: LogRateLimiter::default(), daily_totals: Mutex::default() }
     }
 
-    /// Whether bearer tokens say who asks, too.
+    /// Returns whether bearer tokens are also accepted for authentication.
     pub(crate) fn accepts_tokens(&self) -> bool {
         self.issuer.is_some()
     }
 
-    /// Whose tokens are believed, if anybody's.
+    /// Returns the trusted token issuer, if any.
     pub(crate) fn issuer(&self) -> Option<&Issuer> {
         self.issuer.as_ref().map(|watched| &*watched.issuer)
     }
 
-    /// Looks whether the issuer has a key that is not known yet.
+    /// Refreshes the issuer's keys in case it has a new one.
     pub(crate) async fn refresh_keys(&self) {
         if let Some(issuer) = &self.issuer {
             issuer.refresh().await;
         }
     }
 
-    /// Remembers that somebody has logged in to the console by a link.
+    /// Audits a console login with a link.
     pub(crate) fn audit_login(&self, login: &fen_console::Login) {
         let (Some(audit), Some(principal)) = (&self.audit, &login.who) else { return };
         let certificate = login.certificate.as_deref().map(|id| CertificateId::from_text(id).serial().to_owned());
@@ -104,12 +107,12 @@ impl NodeAccess {
         audit.record(now_ms(), entry);
     }
 
-    /// Where calls are remembered.
+    /// Returns the audit log.
     pub(crate) fn audit(&self) -> Option<&AuditLog> {
         self.audit.as_ref()
     }
 
-    /// Says once a minute what grants would refuse, if they were in force.
+    /// Logs, once a minute, a call that would be rejected if grants were enforced.
     pub(crate) fn warn(&self, caller: &Caller, rejection: &str) {
         caller.record_rejection(rejection.to_owned());
         if let Some(times) = self.repeats.count(rejection.to_owned()) {
@@ -117,13 +120,14 @@ impl NodeAccess {
         }
     }
 
-    /// A refusal, for the console's events; the same again a minute later.
+    /// Returns a rejection for the console's event list. The same rejection is reported at most once a
+    /// minute.
     pub(crate) fn rejection_event(&self, caller: &Caller) -> Option<String> {
         let reason = Some(caller.details().rejection_reason.clone()).filter(|reason| !reason.is_empty())?;
         self.repeats.count(format!("event: {reason}")).map(|_| reason)
     }
 
-    /// Waits for a person's turn: their sums of the day are looked at by one call at a time.
+    /// Locks a user's daily totals, so that only one call at a time checks them.
     pub(crate) async fn lock_daily_totals(&self, person: &Principal) -> OwnedMutexGuard<Vec<DaySum>> {
         let user_lock = {
             let mut daily_totals = self.daily_totals.lock().unwrap_or_else(PoisonError::into_inner);
@@ -135,7 +139,7 @@ impl NodeAccess {
         user_lock.lock_owned().await
     }
 
-    /// Remembers what became of something that one has asked for and another one released.
+    /// Audits the outcome of a proposal that one user requested and another approved.
     pub(crate) fn audit_approval(
         &self,
         proposal: &Proposal,
@@ -157,7 +161,7 @@ impl NodeAccess {
         audit.record(now_ms(), entry);
     }
 
-    /// Remembers that a command of a shard's log is passed over, as a majority of its members failed at it.
+    /// Audits that a command in a shard's log is skipped because a quorum of its replicas failed on it.
     pub(crate) fn audit_skipped_command(&self, group: u32, failed: &FailedCommand) {
         let Some(audit) = &self.audit else { return };
         let FailedCommand { entry, op, reason, set_aside, .. } = failed;
@@ -175,13 +179,15 @@ impl NodeAccess {
         audit.record(now_ms(), entry);
     }
 
-    /// Remembers a call. Payments that were answered are in the books, and the cluster's state is nobody's secret.
+    /// Audits a call. Completed payments are omitted because the ledger records them, and so are cluster
+    /// status reads, which are public.
     pub(crate) fn audit_call(&self, caller: &Caller, mode: Mode, call: String, outcome: &str) {
         let Some(audit) = &self.audit else { return };
         let notes = caller.details();
         let permission = notes.operation.map(Operation::permission);
         let is_access_operation = matches!(permission, Some(Permission::GrantAccess | Permission::ReadAccess));
-        // What programs pay is in the books, and there is much of it; what people do is asked for by person and day.
+        // Payments by programs are numerous and already in the ledger. Those by human users are audited,
+        // because auditors search by user and day.
         let is_person = caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
         let is_routine = match permission {
             Some(Permission::Anyone) => notes.operation != Some(Operation::LogIn),
@@ -209,31 +215,32 @@ impl NodeAccess {
     }
 }
 
-/// Now, in milliseconds since 1970.
+/// Returns the current time in milliseconds since the Unix epoch.
 fn now_ms() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// A refusal as the gateway hands it on.
+/// Converts a rejection into the error that the gateway returns.
 #[allow(clippy::needless_pass_by_value, reason = "as `map_err` hands it over")]
 pub(crate) fn forbidden(rejection: impl ToString) -> ServeError {
     ServeError::Forbidden(rejection.to_string())
 }
 
-/// How many changes of its grants a directory has; `None` where the books' log knows no callers yet.
+/// Returns the version of a directory's grants, or `None` if the ledger's log does not record callers yet.
 pub(crate) fn known_grants(directory: &Directory) -> Option<u32> {
     (directory.behaviour >= LEAVING_SINCE).then(|| directory.access.grants_version())
 }
 
-/// What a shard would not do, though the gateway let it in, is noted as well.
+/// Also records a rejection by a shard of a call that the gateway had admitted.
 pub(crate) fn record_rejection(error: &ServeError) {
     if let (ServeError::Forbidden(reason), Some(caller)) = (error, Caller::current()) {
         caller.record_rejection(reason.clone());
     }
 }
 
-/// What enters a log on another node bears the caller's name. A change of the directory names them itself.
+/// Attaches the caller's name to a request that enters a log on another node. A directory change carries the
+/// name itself.
 pub(crate) fn with_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
     let enters_a_log = matches!(request, PeerRequest::Submit(_) | PeerRequest::CrossShard(_) | PeerRequest::Batch(_));
     match Caller::current().filter(|_| enters_a_log).and_then(|caller| caller.logged_identity()) {
@@ -245,7 +252,7 @@ pub(crate) fn with_caller(request: &PeerRequest) -> Cow<'_, PeerRequest> {
     }
 }
 
-/// The change with who asked for it, where somebody did; what concerns grants names them itself.
+/// Wraps a change with its requester, if there is one. Grant changes carry the requester themselves.
 pub(crate) fn with_requester<'a>(change: &'a DirectoryChange, directory: &Directory) -> Cow<'a, DirectoryChange> {
     let authorises_itself = matches!(
         change,
@@ -261,11 +268,11 @@ pub(crate) fn with_requester<'a>(change: &'a DirectoryChange, directory: &Direct
     }
 }
 
-/// Whether a peer's caller may ask for it by the grants that this node has, where it has heard of newer ones: a role that was
-/// taken away is taken away on every way in.
+/// Authorises a peer's caller again if this node has newer grants, so that a revoked role is revoked on every
+/// path.
 pub(crate) fn reauthorise(directory: &Directory, behalf: &CallerContext, request: &PeerRequest) -> Result<(), ServeError> {
     let access = &directory.access;
-    // A text that names two people is no principal: what was released was judged with both.
+    // A string that names two users is not a principal: an approved proposal was already authorised for both.
     let principal = behalf.caller.parse::<Principal>().ok();
     let has_newer_grants = access.grants_version() > behalf.grants_version && directory.behaviour < GRANTS_SINCE;
     if access.mode() != Mode::Closed || !has_newer_grants || principal.is_none() {
@@ -288,7 +295,7 @@ pub(crate) fn reauthorise(directory: &Directory, behalf: &CallerContext, request
         Ok(())
     };
     match decision {
-        // The peer has seen to that.
+        // The peer has already enforced the approval.
         Ok(()) | Err(Rejection::NeedsApproval { .. }) => Ok(()),
         Err(rejection) => Err(forbidden(rejection)),
     }

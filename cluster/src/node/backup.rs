@@ -1,4 +1,4 @@
-//! Backups of a running cluster in a folder, and a new cluster out of one.
+//! Backs up a running cluster to a directory, and restores a new cluster from a backup.
 //!
 //! ```text
 //! 2026-12-17T14-30-05.250Z-<16 hex>.json   one backup: its cluster, and its contents by hash; the last file written
@@ -7,15 +7,16 @@
 //! segments/<number>-<hash>.seg             the sealed journals, as they lie with the nodes
 //! DAMAGED                                  files that were found damaged, while there are any: `damage.rs`
 //! ```
-//! **Invariants.** Every file is named by the hash of what is in it, and is in its place whole or not at all. So a second
-//! backup adds what is new, an interrupted one goes on with what is there, and a file that has changed is found when it is
-//! read. A backup counts from when its own file is there.
+//! **Invariants.** Every file is named by the hash of its contents and is written atomically. A second backup
+//! therefore adds only new data, an interrupted one resumes from the existing files, and a modified file is
+//! detected when it is read. A backup exists once its manifest has been written.
 //!
-//! With the archived logs, a backup is brought to any later moment: `until.rs`.
+//! With the archived logs, a backup can be rolled forward to any later point in time; see `until.rs`.
 //!
-//! Why it is one moment of all shards: `shard/snapshot.rs`. Deliberately absent: removing old backups (a file that no `.json`
-//! leads to may go) and sending it away; see `ops/runbooks/Backup.md`. With a key all but the `.json` is encrypted: `keys.rs`. Tested in
-//! `tests/backup.rs`.
+//! `shard/snapshot.rs` explains why a backup is consistent across all shards. Deliberately not implemented:
+//! pruning old backups (a file that no `.json` references can be deleted) and copying them off site; see
+//! `ops/runbooks/Backup.md`. With a key, everything except the `.json` is encrypted; see `keys.rs`. The tests
+//! are in `tests/backup.rs`.
 
 mod scrub;
 mod fetch;
@@ -44,27 +45,27 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use thiserror::Error;
 
-/// The form of a backup's own file.
+/// The format version of the manifest.
 const VERSION: u32 = 1;
 
-/// Why there is no backup, or no cluster out of one.
+/// An error in taking or restoring a backup.
 #[derive(Debug, Error)]
 pub enum BackupError {
-    /// A file or folder cannot be read or written.
+    /// A file or directory cannot be read or written.
     #[error("{path}: {source}")]
     File {
-        /// Which.
+        /// The path.
         path: String,
-        /// The operating system's word.
+        /// The operating system error.
         source: io::Error,
     },
-    /// A file of the backup is not what was written.
+    /// A backup file differs from what was written.
     #[error("{0} is damaged: its bytes are not those of its name")]
     Corrupt(String),
-    /// What was asked for cannot be done; the words say what can.
+    /// The request cannot be carried out. The message gives the remedy.
     #[error("{0}")]
     Rejected(String),
-    /// The cluster does not answer.
+    /// The cluster is not responding.
     #[error(transparent)]
     Client(#[from] ClientError),
 }
@@ -74,16 +75,16 @@ fn file_error(path: &Path) -> impl FnOnce(io::Error) -> BackupError {
     move |source| BackupError::File { path, source }
 }
 
-/// Whether a file that was read is the one that is asked for.
+/// A predicate that checks whether a file has the expected contents.
 type ContentCheck<'a> = dyn Fn(&[u8]) -> bool + 'a;
 
-/// One backup.
+/// The manifest of one backup.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 struct Manifest {
     version: u32,
-    /// The cluster that it was taken of.
+    /// The cluster that was backed up.
     cluster: String,
-    /// The hash of the directory's bytes.
+    /// The hash of the encoded cluster directory.
     directory: String,
     shards: Vec<ShardPart>,
 }
@@ -91,29 +92,29 @@ struct Manifest {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 struct ShardPart {
     group: u32,
-    /// The hash of what its snapshot consists of.
+    /// The hash of the contents list of the shard's snapshot.
     contents: String,
 }
 
-/// How far a backup, or a cluster out of one, is.
+/// The progress of a backup or restore.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Progress {
-    /// Bytes that the whole backup holds, as far as known.
+    /// The total size of the backup in bytes, as far as it is known.
     pub bytes: u64,
-    /// Bytes that are in their place; those that lay there before count too.
+    /// The bytes stored so far, including those that already existed.
     pub bytes_done: u64,
-    /// Bytes that had to be fetched.
+    /// The bytes that had to be fetched.
     pub bytes_fetched: u64,
 }
 
-/// Hears how far it is, from any thread.
+/// A progress callback, which may be called from any thread.
 pub type ProgressCallback<'a> = dyn Fn(Progress) + Sync + 'a;
 
 fn hash_of(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes))
 }
 
-/// A folder of backups, and the keys under which they lie there, if they do.
+/// A backup directory and its encryption keys, if any.
 #[derive(Clone, Debug)]
 pub struct BackupDirectory {
     path: PathBuf,
@@ -133,18 +134,18 @@ impl From<&PathBuf> for BackupDirectory {
 }
 
 impl BackupDirectory {
-    /// With these keys; what lies there without encryption is read all the same.
+    /// Sets the encryption keys. Unencrypted files remain readable.
     #[must_use]
     pub fn with_keys(self, keys: Option<Keys>) -> Self {
         Self { keys: keys.map(Arc::new), ..self }
     }
 
-    /// A file's own name, to which it is sealed.
+    /// Returns a file's name, to which its encryption is bound.
     fn name(path: &Path) -> String {
         path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default()
     }
 
-    /// Puts bytes in their place, encrypted where there is a key.
+    /// Writes a file, encrypted if there is a key.
     fn write(&self, path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
         match &self.keys {
             None => write_atomically(path, bytes),
@@ -155,7 +156,7 @@ impl BackupDirectory {
         }
     }
 
-    /// What was put there.
+    /// Reads a file, decrypting it if necessary.
     fn read(&self, path: &Path) -> Result<Vec<u8>, BackupError> {
         let bytes = fs::read(path).map_err(file_error(path))?;
         if !keys::is_sealed(&bytes) {
@@ -169,7 +170,8 @@ impl BackupDirectory {
         keys.open(&Self::name(path), bytes).map_err(rejected)
     }
 
-    /// Whether a file of this length lies there as it is to; read where `is_sound` is asked, and then also under the newest key.
+    /// Returns whether a file of this size is stored correctly. If `is_valid` is given, the contents are also
+    /// verified and must be encrypted with the newest key.
     fn has_file(&self, path: &Path, size: u64, is_valid: Option<&ContentCheck<'_>>) -> bool {
         let stored_size = size + self.keys.as_ref().map_or(0, |_| keys::SEAL_OVERHEAD_BYTES);
         let is_newest = || match &self.keys {
@@ -183,7 +185,8 @@ impl BackupDirectory {
             && is_valid.map_or_else(|| self.has_key_of(path), verify)
     }
 
-    /// Whether the key is among these under which a file lies: else nobody could restore a backup that counts on it.
+    /// Returns whether a file's key is among the given keys. Otherwise a backup that depends on the file
+    /// could not be restored.
     fn has_key_of(&self, path: &Path) -> bool {
         let Some(keys) = &self.keys else { return true };
         let mut header = Vec::new();
@@ -191,7 +194,8 @@ impl BackupDirectory {
         read.is_ok() && keys.open(&Self::name(path), header).err().as_deref() != Some(keys::UNKNOWN_KEY_ERROR)
     }
 
-    /// One folder does not hold backups that need a key beside new ones that do not, or that need another one: they share files.
+    /// Rejects adding unencrypted backups, or backups with a different key, to a directory of encrypted ones,
+    /// because backups share files.
     fn reject_mixed_encryption(&self) -> Result<(), BackupError> {
         let Some(last) = self.backups()?.pop() else { return Ok(()) };
         let Ok(manifest) = self.read_manifest(&last) else { return Ok(()) };
@@ -223,8 +227,8 @@ impl BackupDirectory {
         self.path.join("segments").join(name)
     }
 
-    /// Keeps bytes under the name that is their hash. They go under a newer key when all else does, and last: whose keys open the directory has
-    /// those of the whole backup.
+    /// Stores bytes under their hash. These files are re-encrypted with a newer key only when all others are,
+    /// and last, so keys that decrypt the cluster directory can decrypt the whole backup.
     fn store_contents(&self, bytes: &[u8], scope: VerificationScope) -> Result<String, BackupError> {
         let hash = hash_of(bytes);
         let path = self.contents(&hash);
@@ -252,18 +256,19 @@ impl BackupDirectory {
         }
     }
 
-    /// Puts a backup's own file in its place; from now on it is one.
+    /// Writes the manifest, which completes the backup.
     fn write_manifest(&self, manifest: &Manifest) -> Result<String, BackupError> {
         let text =
             serde_json::to_vec_pretty(manifest).map_err(|error| BackupError::Rejected(error.to_string()))?;
-        // Small clusters are backed up within a second, and the names alone tell the order.
+        // Include milliseconds: a small cluster is backed up within a second, and the names alone determine
+        // the order.
         let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H-%M-%S%.3fZ");
         let name = format!("{now}-{}.json", &hash_of(&text)[..16]);
         write_atomically(&self.path.join(&name), &text)?;
         Ok(name)
     }
 
-    /// The backups there are, the oldest first.
+    /// Lists the existing backups, oldest first.
     fn backups(&self) -> Result<Vec<String>, BackupError> {
         let mut names = Vec::new();
         for entry in fs::read_dir(&self.path).map_err(file_error(&self.path))? {
@@ -293,7 +298,7 @@ impl BackupDirectory {
     }
 }
 
-/// Writes a file whole and durably, or not at all.
+/// Writes a file atomically and durably.
 fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
     let directory = path.parent().unwrap_or(Path::new("."));
     fs::create_dir_all(directory).map_err(file_error(directory))?;
@@ -307,7 +312,7 @@ fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), BackupError> {
     written.map_err(file_error(path))
 }
 
-/// What the members of a group are called in the log, for nodes with these configurations, which say where they are reached.
+/// Returns the Raft membership for the nodes with these configurations, which contain their peer addresses.
 fn peers(configs: &[&Config]) -> fen_raft::Members {
     let address = |config: &Config| config.entry().map(|entry| entry.peer_address).ok();
     let peer = |config: &&Config| Some((config.node_id(), fen_raft::Peer { address: address(config)? }));

@@ -1,6 +1,6 @@
-//! Certificates are renewed while the node runs: their files are read again, and what has changed is taken for all connections that
-//! are made from then on. Open ones stay, but for those whose other end is revoked: by the file that the configuration names, or by the list
-//! that the cluster was told (`fen cluster revoke --endpoint`).
+//! Renews certificates while the node runs. The files are reread, and changes apply to all new connections.
+//! Open connections stay up unless the remote certificate is revoked, either by the file named in the
+//! configuration or by the list stored in the cluster (`fen cluster revoke --endpoint`).
 
 use crate::config::Config;
 use crate::error::NodeError;
@@ -9,10 +9,10 @@ use fen_net::{Credentials, NetError, NodeId, Pem, certificate_names, node_name};
 use std::time::Duration;
 use tokio::sync::watch;
 
-/// Between two looks at the files.
+/// Interval at which the files are reread.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Looks at the files until the node stops.
+/// Polls the files until the node stops.
 pub(crate) async fn watch(
     mut settings: watch::Receiver<Config>,
     credentials: Option<Credentials>,
@@ -22,13 +22,13 @@ pub(crate) async fn watch(
     warn_if_ca_key_present(&settings.borrow());
     let mut last_warning = String::new();
     loop {
-        // At once where the configuration was read again.
+        // Wake immediately if the configuration was reloaded.
         if let Ok(Err(_stopped)) = tokio::time::timeout(POLL_INTERVAL, settings.changed()).await {
             return;
         }
         let config = settings.borrow_and_update().clone();
         let (credentials, directory) = (credentials.clone(), router.directory());
-        // A disk that hangs holds nobody else up.
+        // Read on a blocking thread, so that a hung disk blocks no other task.
         let reload =
             tokio::task::spawn_blocking(move || renew(&config, &credentials, directory.access.revoked()));
         match reload.await {
@@ -50,14 +50,15 @@ pub(crate) async fn watch(
     }
 }
 
-/// `revoked` is what the cluster was told of revoked certificates, beside the file that the configuration names.
+/// Reloads the credentials. `revoked` is the revocation list stored in the cluster, applied in addition to
+/// the configured file.
 fn renew(config: &Config, credentials: &Credentials, revoked: &str) -> Result<bool, NodeError> {
     let pem = config.pem()?;
     let own_name = node_name(NodeId(config.node));
     if let Some(pem) = &pem
         && !certificate_names(&pem.certificate).contains(&own_name)
     {
-        // Its peers would turn the node away, at its next start if not before.
+        // Peers would reject the node, at the latest after its next restart.
         return Err(
             NetError::Rejected(format!("the certificate does not bear this node's name, {own_name}")).into()
         );
@@ -72,7 +73,8 @@ fn renew(config: &Config, credentials: &Credentials, revoked: &str) -> Result<bo
     }
 }
 
-/// Who has the authority's key can name nodes and clients: it has no business where customers' money is.
+/// Warns if the CA key is on this node. Its holder can issue node and client certificates, so it must not be
+/// stored with customer funds.
 fn warn_if_ca_key_present(config: &Config) {
     let key = config.security.authority.as_ref().map(|ca_path| ca_path.with_extension("key"));
     if let Some(key) = key.filter(|key| !config.peer_address.ip().is_loopback() && key.exists()) {

@@ -1,4 +1,5 @@
-//! Compares this node's clock with its peers' every second, and keeps the node from leading while it is far off (`clocks.rs`).
+//! Compares this node's clock with its peers' every second, and prevents the node from leading while its
+//! clock is skewed (`clocks.rs`).
 
 use super::clocks::{Clocks, SKEW_MAX_NS, ClockSample, nanoseconds};
 use super::router::Router;
@@ -8,23 +9,23 @@ use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Between two comparisons.
+/// Interval between comparisons.
 const COMPARE_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a peer may take to say what its clock shows.
+/// Timeout for a peer to report its clock.
 const PEER_TIMEOUT: Duration = Duration::from_millis(400);
 
-/// Compares with every node of the directory.
+/// Compares this node's clock with that of every node in the cluster directory.
 async fn compare(clocks: &Clocks, router: &Router) {
     let directory = router.directory();
     let peers = directory.nodes.iter().filter(|(id, _)| **id != router.node().0);
     let request = peers.map(|(id, entry)| async {
         let (sent_at, local_time) = (Instant::now(), clocks.system_time());
         let request = router.release_of(NodeId(*id), &entry.peer_address);
-        // Nobody waits for one that is silent: the others are to be heard every second.
+        // Do not wait for an unresponsive peer: the others must be sampled every second.
         let response = tokio::time::timeout(PEER_TIMEOUT, request).await.ok().and_then(Result::ok);
         clocks.record_probe(*id, response.is_some());
         let response = response?;
-        // Its clock was read somewhere on the way: in the middle, as far as anybody knows.
+        // The peer read its clock at some point during the round trip. Assume the midpoint.
         let midpoint = local_time.saturating_add(nanoseconds(sent_at.elapsed()) / 2);
         let ahead_ns = i64::try_from(i128::from(response.clock) - i128::from(midpoint)).unwrap_or(i64::MAX);
         (response.clock != 0).then_some((*id, ClockSample { ahead_ns, data_dir_id: response.folder, at: Instant::now() }))
@@ -33,7 +34,7 @@ async fn compare(clocks: &Clocks, router: &Router) {
     clocks.record_samples(|node| directory.nodes.contains_key(&node), samples.into_iter().flatten());
 }
 
-/// Compares clocks until the node stops, and keeps it from leading while it is far off.
+/// Compares clocks until the node stops, and prevents it from leading while its clock is skewed.
 pub(crate) async fn watch(router: Router) {
     let clocks = router.clocks().clone();
     let mut was_skewed = false;
@@ -65,7 +66,8 @@ pub(crate) async fn watch(router: Router) {
     }
 }
 
-/// Whether a group's voters find this node far off; if so it does not stand for election, and hands over what it leads.
+/// Returns whether this node's clock is skewed relative to a group's voters. If so, the node does not stand
+/// for election and transfers any leadership.
 async fn step_down_if_skewed<M: StateMachine>(
     clocks: &Clocks,
     local: NodeId,
@@ -76,7 +78,7 @@ async fn step_down_if_skewed<M: StateMachine>(
     group.set_election_enabled(!is_skewed);
     if is_skewed && status.is_leader {
         let offsets = clocks.offsets_ms();
-        // Those that are far from here are the ones that agree with each other.
+        // The voters that are far from this node are the ones that agree with each other.
         let has_correct_clock = |node: &NodeId| offsets.get(&node.0).is_some_and(|ms| ms.abs() > SKEW_MAX_NS / 1_000_000);
         let voters = status.lag.iter().filter(|(node, _)| status.voters.contains(node) && has_correct_clock(node));
         if let Some((to, _)) = voters.min_by_key(|(_, lag)| **lag) {

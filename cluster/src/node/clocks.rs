@@ -1,15 +1,17 @@
-//! Members compare their clocks: a node that is far from most others leads nothing until that is set right, and does not stamp by
-//! its own time either.
+//! Clock skew detection. A node whose clock differs significantly from most others leads no group until it is
+//! corrected, and does not assign timestamps from its own clock.
 //!
-//! Stamps come from the leader's clock, and reservations lapse by them. So a leader an hour ahead would let reservations lapse an
-//! hour early, and leave its time to the books.
+//! Timestamps come from the leader's clock and determine when reservations expire. A leader that is an hour
+//! ahead would expire reservations an hour early and leave its wrong time in the ledger.
 //!
-//! **The rule.** A member of a group is far off if more than half of the group's voters say so, in one direction, and have said it
-//! lately. So the middle one of them never is, and where too few can be heard to tell who is right, nobody is kept from leading.
-//! Two nodes alone cannot tell; status shows how far they are apart.
+//! **The rule.** A replica is skewed if recent samples from more than half of the group's voters show a large
+//! offset in the same direction. The median voter is therefore never skewed, and if too few peers respond to
+//! decide, no node is prevented from leading. Two nodes alone cannot decide; the status output shows their
+//! offset.
 //!
-//! **A leap** of the machine's clock counts only once the peers have been compared with it (`clock_watch.rs`, every second); until then time
-//! goes on from where it was. Where no peer contradicts, it is believed.
+//! **A jump** of the system clock takes effect only after it has been compared with the peers
+//! (`clock_watch.rs`, every second). Until then, time advances from its previous value. If no peer
+//! contradicts the jump, it is accepted.
 
 use crate::clock::ProposalClock;
 use crate::log_time::LogTime;
@@ -19,31 +21,33 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// An older one says nothing.
+/// Maximum age of a usable sample.
 const SAMPLE_AGE_MAX: Duration = Duration::from_secs(5);
-/// A peer that does not answer so many comparisons in a row is silent; a busy one may be late for some.
+/// Number of consecutive missed comparisons after which a peer is considered unresponsive. A busy peer may
+/// miss a few.
 const MISSED_MAX: u32 = 5;
-/// Clocks that are set by the network differ by some milliseconds; this far apart, one of them is not.
+/// The skew threshold. Clocks synchronised over the network differ by a few milliseconds, so this offset
+/// means that one is not synchronised.
 pub(super) const SKEW_MAX_NS: i64 = 1_000_000_000;
 
-/// What a peer said when it was compared last.
+/// The latest clock sample from a peer.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ClockSample {
-    /// How far its clock is ahead of this node's, in nanoseconds.
+    /// The offset of the peer's clock from this node's, in nanoseconds. Positive if the peer is ahead.
     pub(super) ahead_ns: i64,
-    /// The data folder that it runs on.
+    /// The id of the peer's data directory.
     pub(super) data_dir_id: u64,
     pub(super) at: Instant,
 }
 
-/// What this node knows of its peers' clocks, and the time that it stamps by. Cheap to clone.
+/// This node's view of its peers' clocks, and its source of timestamps. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Clocks {
     system_clock: Arc<dyn ProposalClock>,
     samples: Arc<Mutex<BTreeMap<u64, ClockSample>>>,
-    /// How often in a row each peer has not answered.
+    /// The number of consecutive missed responses of each peer.
     missed: Arc<Mutex<BTreeMap<u64, u32>>>,
-    /// When the machine's clock was last compared, and what it showed.
+    /// The time of the last comparison and the system clock's value then.
     compared: Arc<Mutex<(Instant, u64)>>,
     log_time: LogTime,
 }
@@ -81,24 +85,24 @@ impl Clocks {
         Self { system_clock, samples, missed, compared: Arc::new(Mutex::new(compared)), log_time }
     }
 
-    /// The latest log time that this node knows.
+    /// Returns the latest log time known to this node.
     pub(crate) fn log_time(&self) -> &LogTime {
         &self.log_time
     }
 
-    /// What the machine's clock shows, right or wrong.
+    /// Returns the system clock's raw value, which may be wrong.
     pub(crate) fn system_time(&self) -> u64 {
         self.system_clock.now()
     }
 
-    /// How far each peer that was heard lately is ahead of this node, in milliseconds.
+    /// Returns how far each recently sampled peer is ahead of this node, in milliseconds.
     pub(crate) fn offsets_ms(&self) -> BTreeMap<u64, i64> {
         let samples = lock(&self.samples);
         let fresh = samples.iter().filter(|(_, samples)| samples.at.elapsed() < SAMPLE_AGE_MAX);
         fresh.map(|(node, samples)| (*node, samples.ahead_ns / 1_000_000)).collect()
     }
 
-    /// The data folder that a peer runs on, if it was heard lately.
+    /// Returns the id of a peer's data directory, if the peer was sampled recently.
     pub(crate) fn data_dir_of(&self, node: u64) -> Option<u64> {
         let samples = lock(&self.samples);
         samples.get(&node)
@@ -106,16 +110,17 @@ impl Clocks {
             .map(|samples| samples.data_dir_id)
     }
 
-    /// How far this node is ahead of most others, in milliseconds: of the middle one.
+    /// Returns how far this node is ahead of the median clock, in milliseconds.
     pub(crate) fn ahead_ms(&self) -> i64 {
         let mut all: Vec<i64> = self.offsets_ms().into_values().chain([0]).collect();
         all.sort_unstable();
-        // Of an even number the one nearer to this node: two alone cannot tell who is right.
+        // With an even count, take the middle value nearer to this node: two nodes alone cannot tell which is
+        // correct.
         let (lower, upper) = (all[(all.len() - 1) / 2], all[all.len() / 2]);
         if lower.abs() < upper.abs() { -lower } else { -upper }
     }
 
-    /// Whether most of these voters say that this node is far off.
+    /// Returns whether this node's clock is skewed relative to a majority of these voters.
     pub(super) fn is_skewed(&self, local: NodeId, voters: &BTreeSet<NodeId>) -> bool {
         let offsets = self.offsets_ms();
         let others = voters.iter().filter(|voter| **voter != local);
@@ -126,26 +131,27 @@ impl Clocks {
         ahead.max(behind) * 2 > voters.len()
     }
 
-    /// Takes in what peers have just said, and forgets those that are no members any more.
+    /// Records new samples and drops those of nodes that have left the cluster.
     pub(super) fn record_samples(&self, is_member: impl Fn(u64) -> bool, new_samples: impl Iterator<Item = (u64, ClockSample)>) {
         let mut samples = lock(&self.samples);
         samples.retain(|node, _| is_member(*node));
         samples.extend(new_samples);
     }
 
-    /// A peer was asked for its time.
+    /// Records whether a peer responded to a clock request.
     pub(super) fn record_probe(&self, node: u64, has_responded: bool) {
         let mut missed = lock(&self.missed);
         let missed = missed.entry(node).or_default();
         *missed = if has_responded { 0 } else { missed.saturating_add(1) };
     }
 
-    /// Whether a peer has not answered for some seconds. A line on which all is dropped breaks no connection, and shows only here.
+    /// Returns whether a peer has not responded for several seconds. A link that drops all packets breaks no
+    /// connection, and is detected only here.
     pub(crate) fn is_unresponsive(&self, node: u64) -> bool {
         lock(&self.missed).get(&node).is_some_and(|missed| *missed >= MISSED_MAX)
     }
 
-    /// Believes what the machine's clock shows.
+    /// Accepts the system clock's current value.
     pub(super) fn accept_system_time(&self) {
         *lock(&self.compared) = (Instant::now(), self.system_clock.now());
     }

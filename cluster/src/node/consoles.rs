@@ -1,7 +1,8 @@
-//! What the consoles of all nodes know together: who has logged in by a link, and what each audit stream has.
+//! State shared between the consoles of all nodes: logins made by link, and the contents of each audit
+//! stream.
 //!
-//! Nodes ask each other over connections that no client's certificate opens. Logins are kept in memory, on every node: one that was
-//! started again hears of them from the others.
+//! Nodes query each other over peer connections, which client certificates cannot open. Logins are held in
+//! memory on every node, and a restarted node learns them from its peers.
 
 use super::NodeContext;
 use super::router::Router;
@@ -18,26 +19,26 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Nodes look for revoked certificates every two seconds.
+/// Timeout for all nodes to apply a revocation. Nodes check for revoked certificates every two seconds.
 const REVOCATION_TIMEOUT: Duration = Duration::from_secs(7);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
-/// How long a page waits for another node's console.
+/// How long a page waits for another node's console to respond.
 const PEER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What one console asks another, in JSON.
+/// A request from one console to another, encoded as JSON.
 #[derive(Clone, Serialize, Deserialize, Debug)]
 enum ConsoleRequest {
-    /// What is known of a login, by its hash; answered by a [`Login`] or nothing.
+    /// Looks up a login by its hash. The response is an optional [`Login`].
     Login(String),
-    /// Somebody has logged in, or out; answered by nothing.
+    /// Announces a login or logout. The response is empty.
     Learn(Login),
-    /// Lines of the node's audit stream; answered by them, oldest first.
+    /// Queries the node's audit stream. The response is the matching lines, oldest first.
     Audit(AuditQuery),
-    /// Whether the node refuses all these certificates.
+    /// Checks whether the node rejects all of these certificates.
     Refuses(Vec<String>),
 }
 
-/// Lines of all audit streams, oldest first, and which nodes did not tell theirs, with the reason.
+/// The lines of all audit streams, oldest first, and the nodes that did not return theirs, with the reasons.
 pub(crate) type ClusterAuditLines = (Vec<AuditEntry>, Vec<(u64, String)>);
 
 fn malformed(error: &dyn std::fmt::Display) -> ServeError {
@@ -49,7 +50,7 @@ fn encode_json(response: &impl Serialize) -> Result<Bytes, ServeError> {
 }
 
 impl NodeContext {
-    /// The latest lines of this node's audit stream that a query takes, oldest first.
+    /// Returns the latest lines of this node's audit stream that match a query, oldest first.
     pub(crate) async fn audit_lines(
         self: &Arc<Self>,
         query: AuditQuery,
@@ -63,7 +64,7 @@ impl NodeContext {
         reading.await.map_err(|error| read_error(&error))?.map_err(|error| read_error(&error))
     }
 
-    /// The same of all nodes.
+    /// Returns the matching lines from the audit streams of all nodes.
     pub(crate) async fn audit_lines_of_all(
         self: &Arc<Self>,
         query: AuditQuery,
@@ -81,13 +82,13 @@ impl NodeContext {
         Ok((lines, failed_nodes))
     }
 
-    /// Whether this node refuses all these certificates.
+    /// Returns whether this node rejects all of these certificates.
     fn rejects(&self, certificates: &[CertificateId]) -> bool {
         let credentials = self.health.credentials();
         credentials.is_some_and(|credentials| certificates.iter().all(|id| credentials.is_revoked(id)))
     }
 
-    /// Waits until all nodes refuse these certificates; gives those that do not say so in time.
+    /// Waits until all nodes reject these certificates. Returns the nodes that did not confirm in time.
     pub(crate) async fn await_revocation(
         &self,
         certificates: &[CertificateId],
@@ -110,12 +111,12 @@ impl NodeContext {
         }
     }
 
-    /// Tells all other nodes of a login. One that does not answer asks when it needs to know.
+    /// Announces a login to all other nodes. A node that misses it looks it up when needed.
     pub(crate) async fn broadcast_login(&self, login: Login) {
         let _responses = self.router.query_consoles::<()>(&ConsoleRequest::Learn(login)).await;
     }
 
-    /// What other nodes know of a login; that it has ended counts before all else.
+    /// Looks up a login on the other nodes. A logout takes precedence over any other response.
     pub(crate) async fn find_login(&self, hash: String) -> Option<Login> {
         let responses = self.router.query_consoles::<Option<Login>>(&ConsoleRequest::Login(hash)).await;
         let known = responses.into_iter().filter_map(|(_, responses)| responses.ok().flatten());
@@ -124,7 +125,7 @@ impl NodeContext {
 }
 
 impl Router {
-    /// Answers a peer's console.
+    /// Serves a request from a peer's console.
     pub(crate) async fn serve_console(&self, request: &[u8]) -> Result<Bytes, ServeError> {
         let request: ConsoleRequest =
             serde_json::from_slice(request).map_err(|error| ServeError::Rejected(error.to_string()))?;
@@ -142,7 +143,7 @@ impl Router {
         }
     }
 
-    /// Asks the consoles of all other nodes, all at once; each with what it says.
+    /// Sends a request to the consoles of all other nodes concurrently, and returns each node's response.
     async fn query_consoles<T: DeserializeOwned>(
         &self,
         request: &ConsoleRequest,

@@ -1,15 +1,18 @@
-//! Takes the next step for whatever waits for one: a task on every member, at work only where that member leads.
+//! Drives cross-shard transfers through their steps. The task runs on every replica but is active only on the
+//! leader.
 //!
-//! For each other shard there is a lane: what waits for the same step there travels together, and what comes meanwhile goes with the next.
-//! So the busier the shards, the fewer steps for each payment.
+//! There is one stream for each target shard. Transfers waiting for the same step on that shard are sent as
+//! one batch, and those that arrive in the meantime go in the next. The busier the shards, the fewer steps
+//! per payment.
 //!
-//! It remembers nothing that the shard's state does not say. A step whose answer was lost is taken again; after a
-//! change of leader everything that is due is looked at anew. Who waits for the outcome hears it from the machine, as the step may be
-//! an earlier leader's.
+//! The driver keeps no state beyond the shard's own. A step whose response was lost is retried, and after a
+//! leader change all due transfers are rescanned. Callers receive the outcome from the state machine, because
+//! an earlier leader may have performed the step.
 //!
-//! **A payment that fails an assertion.** The payee's shard passes its step over (`shard/passed_over.rs`). It is then asked for each payment
-//! alone, and refuses for good the one at which it fails: its payer has the money back, and hears that the id is used up. A payment that has
-//! come in and cannot be noted at its payer's shard stays open; it keeps no other one up.
+//! **A payment that fails an assertion.** The payee's shard skips the step (`shard/passed_over.rs`). The
+//! driver then sends each payment individually, and the shard permanently rejects the one that fails: the
+//! payer's funds are returned, and the payer receives a status saying that the id is used up. A payment that
+//! has been credited but cannot be recorded on the payer's shard stays open, without blocking other payments.
 
 use crate::peer_request::PeerRequest;
 use crate::directory::Directory;
@@ -33,35 +36,36 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 use zerocopy::{Immutable, IntoBytes};
 
-/// How often is looked without being called.
+/// Poll interval in the absence of notifications.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// How long one attempt at the other shard may take.
+/// Timeout for one attempt on the other shard.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
-/// Between two attempts.
+/// Delay between attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(10);
 
-/// See the module.
+/// The cross-shard transfer driver. See the module documentation.
 #[derive(Clone)]
 pub(crate) struct Driver {
     router: Router,
     proposer: Proposer,
     board: Arc<OutcomeBoard>,
     source: u32,
-    /// A step failed: everything that is due is looked at anew.
+    /// Set when a step has failed, to trigger a rescan of all due transfers.
     needs_rescan: Arc<AtomicBool>,
 }
 
-/// By shard and kind of step, what waits for it.
+/// The queues of waiting transfers, by target shard and kind of step.
 type Streams = BTreeMap<(TransferStep, bool), mpsc::UnboundedSender<Vec<CrossShardTransfer>>>;
 
-/// Where a step is to be taken.
+/// The destination of a step.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct TransferStep {
     /// The payee's shard.
     to: GroupId,
-    /// He is about to be another one's: his steps wait, and no others with them.
+    /// Whether the payee is about to move to another shard. Such steps wait separately, so that they block no
+    /// others.
     is_payee_moving: bool,
-    /// The shards when it began, which name the clearing account.
+    /// The source and target shards when the transfer started, which determine the clearing account.
     pair: (u32, u32),
 }
 
@@ -78,7 +82,7 @@ impl TransferStep {
 }
 
 impl Driver {
-    /// Starts the task; it ends with the group.
+    /// Spawns the task, which ends when the group stops.
     pub(crate) fn start(router: Router, proposer: Proposer, board: Arc<OutcomeBoard>) {
         let source = proposer.group().id().0;
         let driver = Self { router, proposer, board, source, needs_rescan: Arc::default() };
@@ -93,7 +97,7 @@ impl Driver {
         let (mut term, mut cursor) = (0, 0);
         let mut streams = Streams::new();
         while self.router.serves(&self.proposer) {
-            // Called or not, it looks.
+            // Scan whether notified or not.
             let _notified = tokio::time::timeout(POLL_INTERVAL, self.board.work()).await;
             let status = self.proposer.group().status();
             if !status.is_leader || self.router.read_only_reason().is_some() {
@@ -115,7 +119,7 @@ impl Driver {
         }
     }
 
-    /// Puts each crossing into the lane of its shard and step.
+    /// Queues each transfer on the stream for its shard and step.
     fn dispatch(&self, due: impl Iterator<Item = CrossShardTransfer>, streams: &mut Streams) {
         let directory = self.router.directory();
         let mut steps: BTreeMap<(TransferStep, bool), Vec<CrossShardTransfer>> = BTreeMap::new();
@@ -129,12 +133,13 @@ impl Driver {
                 tokio::spawn(self.clone().serve(step, is_out, waiting));
                 stream
             });
-            // A lane that has ended has said that all is to be looked at anew.
+            // A stream that has ended has already requested a rescan.
             let _send_result = stream.send(transfers);
         }
     }
 
-    /// Takes one step after the other, each for all that waits by then; ends with its lane, or where a step fails.
+    /// Runs steps one after another, each batching all transfers waiting by then. Ends when the stream closes
+    /// or a step fails.
     async fn serve(
         self,
         step: TransferStep,
@@ -168,8 +173,8 @@ impl Driver {
         tracing::debug!(source = self.source, target = step.to.0, fault = %error, "a step between shards is left to others");
     }
 
-    /// Asks a shard until it answers, for as long as this node leads and the payees are known to be there. `None` where the shard's members
-    /// fail at it each time.
+    /// Retries a command on a shard until it responds, as long as this node is leader and the payees have not
+    /// moved. Returns `None` if the command fails deterministically on the shard's replicas.
     async fn submit_with_retry(&self, group: GroupId, command_kind: u16, body: Bytes) -> Result<Option<Bytes>, ServeError> {
         let packed = PackedCommand { kind: command_kind, body };
         let request = PeerRequest::Submit(packed.clone());
@@ -197,8 +202,9 @@ impl Driver {
         }
     }
 
-    /// Takes one step for many payments together. Where the shard fails at one of them each time, it is asked for each alone, so that this
-    /// one keeps nobody up. The answers one after the other, and the places of those that fail.
+    /// Runs one step for a batch of payments. If the shard fails deterministically on one of them, sends each
+    /// individually so that it blocks no others. Returns the concatenated responses and the indexes of the
+    /// failing payments.
     async fn run_step<T: IntoBytes + Immutable>(
         &self,
         (group, command_kind): (GroupId, u16),
@@ -226,7 +232,7 @@ impl Driver {
         Ok((responses.freeze(), failing))
     }
 
-    /// The leg, and what follows from the target's word.
+    /// Sends the incoming legs to the target shard and applies its decisions on the source.
     async fn deliver(&self, step: TransferStep, transfers: &[CrossShardTransfer]) -> Result<(), ServeError> {
         let mut requested: Vec<Transfer> = transfers.iter().map(|transfer| transfer.transfer).collect();
         let (mut decisions, failing) = self.run_step((step.to, kind::IN), Some(step.pair), &requested).await?;
@@ -237,7 +243,7 @@ impl Driver {
         if !decisions.iter().map(|decision| decision.id).eq(requested.iter().map(|transfer| transfer.id)) {
             return Err(ServeError::Unavailable("the target's verdicts cannot be read".to_owned()));
         }
-        // The next ones need not wait for it.
+        // Record the decisions in the background, so that the next batch need not wait.
         let driver = self.clone();
         tokio::spawn(async move {
             match driver.run_step((GroupId(driver.source), kind::DECIDE), None, &decisions).await {
@@ -255,7 +261,8 @@ impl Driver {
         Ok(())
     }
 
-    /// Has the target refuse for good what it fails at each time: the payer has his money back. These payments come last, in `asked` too.
+    /// Has the target permanently reject the payments on which it fails deterministically, which returns the
+    /// payers' funds. These payments are moved to the end of both the result and `requested`.
     async fn abort_failing(
         &self,
         step: TransferStep,
@@ -279,7 +286,7 @@ impl Driver {
         Ok(decisions.freeze())
     }
 
-    /// The end of a leg that reserves.
+    /// Posts or voids pending legs.
     async fn resolve_legs(&self, step: TransferStep, transfers: &[CrossShardTransfer]) -> Result<(), ServeError> {
         let leg_end = |transfer: &CrossShardTransfer| match transfer.stage() {
             Stage::Posting => LegEnd::post(transfer.transfer.id, transfer.posted),

@@ -1,8 +1,10 @@
-//! The customer file on every node: a change goes to all of them, and each compares what it has with the others', part by part.
+//! Replicates the customer file to every node. Changes are broadcast, and each node periodically compares its
+//! copy with its peers', bucket by bucket.
 //!
-//! Names are in no log and no snapshot of the books. What the bytes mean is `fen-customers`' matter.
+//! Names never appear in a ledger log or snapshot. The format of the data is defined by `fen-customers`.
 //!
-//! **Invariants.** A change counts once this node has it; one that was away, or is new, has it within a look. No payment depends on it.
+//! **Invariants.** A change takes effect once this node has stored it. A node that was down or is new
+//! receives it within one sync round. No payment depends on it.
 
 use super::NodeContext;
 use super::router::Router;
@@ -16,25 +18,25 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Between two looks.
+/// Interval between sync rounds.
 const SYNC_INTERVAL: Duration = Duration::from_mins(1);
-/// A node that has just started hears its peers after so long.
+/// Delay before the first sync round after a node starts.
 const FIRST_SYNC_DELAY: Duration = Duration::from_secs(5);
-/// Customers travel in pieces of about so many bytes.
+/// Approximate size of a chunk of customer entries sent to a peer.
 const CHUNK_BYTES: usize = 256 << 10;
-/// Customers that are asked for at once.
+/// Maximum number of customers per read request.
 const READ_BATCH_MAX: usize = 500;
 
-/// What a node asks another about its customer file.
+/// A request to a peer about its customer file.
 #[derive(Clone, PartialEq, Debug)]
 enum CustomerSyncRequest {
-    /// To keep what is newer there; answered by nothing.
+    /// Stores the entries that are newer than the receiver's. The response is empty.
     Put(Bytes),
-    /// Answered by a little-endian `u64` for each bucket.
+    /// Returns a digest for each bucket, as a little-endian `u64`.
     Digests,
-    /// The customers of a bucket, each with its version: two little-endian `u64`.
+    /// Returns the customers of a bucket, each with its version, as two little-endian `u64`.
     Versions(u32),
-    /// These entries of a kind, as [`SealedEntry`] writes them.
+    /// Returns these entries of one kind, in the encoding of [`SealedEntry`].
     Read(EntryKind, Vec<u64>),
 }
 
@@ -82,7 +84,7 @@ fn encode_u64s(values: impl IntoIterator<Item = u64>) -> Bytes {
     bytes.freeze()
 }
 
-/// Customers in pieces that a peer takes.
+/// Encodes customers into chunks small enough for a peer to accept.
 fn chunks(customers: &[SealedEntry]) -> Vec<Bytes> {
     let (mut chunks, mut chunk) = (Vec::new(), Vec::new());
     for customer in customers {
@@ -128,7 +130,7 @@ fn fault(error: &io::Error) -> ServeError {
 }
 
 impl NodeContext {
-    /// Asks this node's own file, on a thread that may wait for the disk.
+    /// Accesses this node's customer file on a blocking thread.
     pub(crate) async fn with_customer_store<T: Send + 'static>(
         &self,
         operation: impl FnOnce(&CustomerStore) -> io::Result<T> + Send + 'static,
@@ -138,7 +140,7 @@ impl NodeContext {
         result.map_err(io::Error::other).flatten().map_err(|error| fault(&error))
     }
 
-    /// Keeps customers here and on all other nodes; names those that have yet to hear of it.
+    /// Stores customers on this node and all others. Returns the nodes that have not yet received them.
     pub(crate) async fn broadcast_customers(
         &self,
         customers: Vec<SealedEntry>,
@@ -165,7 +167,7 @@ impl NodeContext {
 }
 
 impl Router {
-    /// Answers a peer.
+    /// Serves a peer's request.
     pub(crate) async fn serve_customers(&self, encoded: Bytes) -> Result<Bytes, ServeError> {
         let request = CustomerSyncRequest::decode(encoded);
         let request =
@@ -186,9 +188,9 @@ impl Router {
     }
 }
 
-/// Takes over what other nodes have and this one has not, until it stops.
+/// Periodically fetches the entries that peers have and this node lacks, until the node stops.
 pub(crate) async fn catch_up(context: Arc<NodeContext>) {
-    // The first search would wait for all names to be read.
+    // Preload the names, which the first search would otherwise wait for.
     let _read = context.with_customer_store(CustomerStore::load_names).await;
     let mut delay = FIRST_SYNC_DELAY;
     loop {
@@ -203,7 +205,7 @@ pub(crate) async fn catch_up(context: Arc<NodeContext>) {
     }
 }
 
-/// Compares with one other node.
+/// Fetches newer entries from one peer.
 async fn sync_with_peer(context: &NodeContext, peer: (NodeId, &str)) -> Result<(), ServeError> {
     let remote = decode_u64s(&context.router.exchange(peer, &CustomerSyncRequest::Digests).await?);
     let local = context.with_customer_store(CustomerStore::digests).await?;

@@ -1,7 +1,9 @@
-//! A node without room on its disk leads nothing that a member with room can lead: it takes no writes.
+//! A node whose disk is full accepts no writes, so it transfers leadership to a replica that has free space.
 //!
-//! Where nobody has any, it goes on leading, and answers reads. To hand over would end them: a leader that hands over answers nothing until another one
-//! is elected, and a vote is written down before it is given. Who has handed over and leads again keeps it for a while: nobody takes turns.
+//! If no replica has space, the node remains leader and serves reads. A transfer would stop those: a leader
+//! that is transferring serves nothing until another is elected, and a vote must be persisted before it is
+//! granted. A node that regains a leadership that it transferred keeps it for a while, which prevents
+//! flapping.
 
 use crate::node::leadership_transfer::leader_candidates;
 use crate::node::router::Router;
@@ -12,19 +14,19 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How often a node looks whether its disk is full.
+/// Interval at which a node checks whether its disk is full.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a member that was asked to lead has, before another one is asked.
+/// Time allowed for a leadership transfer before another replica is tried.
 const TRANSFER_INTERVAL: Duration = Duration::from_secs(1);
-/// Who gets a leadership back within this was the last to have no room.
+/// A node that regains leadership within this period was the last to run out of space, and keeps it.
 const RETAIN_PERIOD: Duration = Duration::from_mins(5);
 
-/// When this node handed each group over last, since its disk is full.
+/// The time of this node's last leadership transfer for each group since its disk became full.
 type TransferTimes = BTreeMap<GroupId, Instant>;
-/// Which peers have room, as far as they were asked just now.
+/// Whether each peer has free disk space, as queried in the current round.
 type PeerDiskSpace = BTreeMap<NodeId, bool>;
 
-/// Hands over what this node leads while its disk is full, until the node stops.
+/// Transfers this node's leaderships while its disk is full, until the node stops.
 pub(crate) async fn watch(router: Router, disk_space: DiskSpace) {
     let mut transferred_at = TransferTimes::new();
     loop {
@@ -46,7 +48,8 @@ pub(crate) async fn watch(router: Router, disk_space: DiskSpace) {
     }
 }
 
-/// Asks the voter with room that lacks least to lead, if this node leads and there is one.
+/// If this node is leader, transfers leadership to the voter with free space and the least lag, if there is
+/// one.
 async fn transfer_leadership<M: StateMachine>(
     group: &ReplicationGroup<M>,
     router: &Router,

@@ -1,6 +1,8 @@
-//! Tells the directory at which commands this node's members of shards have stopped, and people which commands are passed over.
+//! Reports to the cluster directory the commands on which this node's shard replicas have halted, and reports
+//! skipped commands to operators.
 //!
-//! See `shard/passed_over.rs` for what comes of it. Until every node knows these changes of the directory, a member that fails stays stopped.
+//! See `shard/passed_over.rs` for the consequences. Until every node supports these cluster directory
+//! changes, a replica that fails stays halted.
 
 use crate::directory::{DirectoryChange, PASSED_OVER_SINCE};
 use crate::node::NodeContext;
@@ -10,19 +12,20 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long the directory may take to write it down.
+/// Timeout for the cluster directory to record a failure.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
-/// What could not be told is told again, and figures are brought up to date.
+/// Interval at which failed reports are retried and metrics are updated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Payments whose ids `FEN_PLANTED` names fail an assertion on this node: so `ops/runbooks/check/alerts.py` tries what is done about it.
+/// Makes the payments whose ids are listed in `FEN_PLANTED` fail an assertion on this node.
+/// `ops/runbooks/check/alerts.py` uses this to test the runbook.
 #[cfg(feature = "planted-failures")]
 pub(crate) fn inject_failures() {
     let ids = std::env::var("FEN_PLANTED").unwrap_or_default();
     ids.split(',').filter_map(|id| id.parse().ok()).for_each(fen_book::planted::plant);
 }
 
-/// Works until the node stops.
+/// Runs until the node stops.
 pub(crate) async fn watch(context: Arc<NodeContext>) {
     let router = &context.router;
     let (mut failed, mut changes) = (router.failures().changes(), router.directory_changes());
@@ -32,7 +35,7 @@ pub(crate) async fn watch(context: Arc<NodeContext>) {
         failed.mark_unchanged();
         let directory = changes.borrow_and_update().clone();
         let skipped_count = directory.passed_over.len();
-        // What was listed before this node started was told then.
+        // Commands listed before this node started were reported at the time.
         for new in directory.passed_over.iter().skip(known_count.unwrap_or(skipped_count)) {
             context.access.audit_skipped_command(new.group, &new.failed);
         }

@@ -1,4 +1,5 @@
-//! Whether the cluster can do its work now, as this node finds it: each group is asked to commit something.
+//! Determines whether the cluster can currently make progress, from this node's point of view, by having each
+//! group commit something.
 //!
 //! That one question is behind `/readyz` (`readiness.rs`), the figures that alerts ask for, and `fen cluster status`. What a node has heard of a leader
 //! says little: a leader may have lost its majority a moment ago, or wait for room on a disk. So a shard commits an entry that only lets
@@ -22,34 +23,35 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-/// What was found so lately is told again.
+/// How long a probe result is cached.
 const CACHE_TTL: Duration = Duration::from_secs(1);
-/// A group that has not committed within this is told as one that cannot.
+/// A group that has not committed within this time is reported as unable to commit.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// In `/proc/self/statm`, which has no smaller unit.
+/// The page size, which is the unit of `/proc/self/statm`.
 const PAGE_BYTES: u64 = 4_096;
 
-/// What was found last, and where this node keeps its data and certificate.
+/// The cached probe result, and the location of this node's data and certificate.
 #[derive(Default)]
 pub(crate) struct Health {
     cached: Mutex<Option<(Instant, Vec<wire::GroupHealth>)>>,
-    /// The last backup that this node was told of.
+    /// The latest backup reported to this node.
     backup: Mutex<Option<wire::BackupTakenRequest>>,
     host: Option<Host>,
 }
 
-/// Beside the books: when the last backup was taken, in milliseconds since 1970, and whether it was found right.
+/// File in the data directory that records when the last backup was taken, in milliseconds since 1970, and
+/// whether it was verified.
 const BACKUP_FILE: &str = "BACKUP";
 
-/// What belongs to the machine that a node runs on; a simulation has none.
+/// Host resources of a node. Absent in a simulation.
 pub(crate) struct Host {
     pub(crate) data: PathBuf,
-    /// The node's certificate, as it is at the moment.
+    /// The node's current certificate.
     pub(crate) credentials: Option<Credentials>,
 }
 
 impl Health {
-    /// The node's certificate and whom it trusts; nothing where it speaks plaintext.
+    /// Returns the node's certificate and trust settings, or `None` in plaintext mode.
     pub(crate) fn credentials(&self) -> Option<&Credentials> {
         self.host.as_ref()?.credentials.as_ref()
     }
@@ -64,7 +66,7 @@ impl Health {
         Self { cached: Mutex::default(), backup: Mutex::new(backup), host }
     }
 
-    /// Remembers a backup for figures and status.
+    /// Records a backup for metrics and status.
     pub(crate) async fn record_backup(&self, backup: wire::BackupTakenRequest) -> Result<(), ServeError> {
         let mut last = self.backup.lock().await;
         if last.is_some_and(|last| last.at_ms > backup.at_ms) {
@@ -84,10 +86,10 @@ impl Health {
 }
 
 impl NodeContext {
-    /// Which groups can commit, and how this node's machine is.
+    /// Returns which groups can commit, and the state of this node's host.
     pub(crate) async fn health(&self) -> wire::HealthReply {
         let groups = {
-            // Callers that come meanwhile wait, and get the same answer.
+            // Concurrent callers wait for the lock and get the same result.
             let mut cached = self.health.cached.lock().await;
             match &*cached {
                 Some((at, groups)) if at.elapsed() < CACHE_TTL => groups.clone(),
@@ -115,8 +117,8 @@ impl NodeContext {
                 .router
                 .rejections_by_peers()
                 .into_iter()
-                // A node of another cluster may have been asked whether it joins. One that has lost its disk knows no nodes,
-                // or has been founded anew.
+                // Ignore rejections from nodes of other clusters, which may have been probed for joining. A
+                // node that has lost its disk knows no nodes, or has been initialised again.
                 .filter(|(node, reason)| {
                     !is_initialised
                         || self.router.directory().nodes.contains_key(node)
@@ -137,7 +139,8 @@ impl NodeContext {
         }
     }
 
-    /// Why a node without a directory serves nobody. One that has lost its disk must not found a second cluster.
+    /// Explains why a node without a cluster directory serves no requests. A node that has lost its disk must
+    /// not bootstrap a second cluster.
     pub(crate) fn uninitialised_reason(&self) -> String {
         match self.router.rejections_by_peers().into_iter().next() {
             Some((peer, reason)) => format!("node {peer} refuses this node: {reason}"),
@@ -147,7 +150,7 @@ impl NodeContext {
         }
     }
 
-    /// Groups whose member on this node has stopped, and why.
+    /// Returns the groups whose replica on this node has stopped, with the reasons.
     pub(crate) fn stopped(&self) -> Vec<(u32, String)> {
         let directory_status = self.router.directory_group().map(|group| (0, group.status().stopped));
         let shards = self.router.proposers().into_iter().map(|proposer| {
@@ -163,7 +166,7 @@ impl NodeContext {
         stopped
     }
 
-    /// How far this node sees the archives of its groups' logs.
+    /// Returns this node's view of the archive lag of each of its groups.
     fn archives(&self) -> Vec<wire::ArchiveHealth> {
         let status = self.archiver.as_ref().map(Archiver::statuses).unwrap_or_default();
         let health = |(group, status): (u32, ArchiveStatus)| wire::ArchiveHealth {
@@ -195,7 +198,8 @@ impl NodeContext {
         groups
     }
 
-    /// How far the time in a shard's books is ahead of this node's clock; nought where it does not hold the shard.
+    /// Returns how far a shard's ledger time is ahead of this node's clock, or zero if the node has no
+    /// replica of the shard.
     async fn time_ahead_ms(&self, group: GroupId, deadline: Instant) -> u64 {
         let Some(proposer) = self.router.proposer(group) else { return 0 };
         let clock = proposer.group().read_local(|machine| machine.shard().book().clock().get());
@@ -203,7 +207,7 @@ impl NodeContext {
         clock.saturating_sub(self.router.clocks().system_time()) / 1_000_000
     }
 
-    /// Free bytes on the disk with the node's data, and all.
+    /// Returns the free and total bytes of the disk that holds the node's data.
     pub(crate) fn disk(&self) -> Option<(u64, u64)> {
         let stats = rustix::fs::statvfs(&self.health.host.as_ref()?.data).ok()?;
         Some((stats.f_bavail.saturating_mul(stats.f_frsize), stats.f_blocks.saturating_mul(stats.f_frsize)))
@@ -212,7 +216,7 @@ impl NodeContext {
 
 fn health_of(group: u32, result: Result<(), ServeError>) -> wire::GroupHealth {
     let error = match result {
-        // One that has much to do does it.
+        // A busy group is still making progress.
         Ok(()) | Err(ServeError::Busy) => String::new(),
         Err(
             error @ (ServeError::DiskFull(_)
@@ -225,7 +229,7 @@ fn health_of(group: u32, result: Result<(), ServeError>) -> wire::GroupHealth {
     wire::GroupHealth { group, fault: error, time_ahead_ms: 0 }
 }
 
-/// What the process holds in memory; nought where the system does not say.
+/// Returns the resident memory of the process, or zero if the system does not report it.
 pub(crate) fn memory_bytes() -> u64 {
     let text = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
     let pages = text.split_whitespace().nth(1).and_then(|pages| pages.parse::<u64>().ok());

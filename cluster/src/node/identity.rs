@@ -1,11 +1,12 @@
-//! Which data folder a node runs on, and which start of it this is.
+//! Identifies the data directory that a node runs on, and the current start of that node.
 //!
-//! The folder has a number that was drawn when it was begun: peers know a node by it, so one that lost its disk, or runs on a copy,
-//! is not taken for the node that gave its votes (`fen_net::Who`). And it counts its starts, so that an older copy of it is
-//! recognised (`stale_disk.rs`).
+//! A data directory gets a random id when it is created. Peers identify a node by it, so a node that lost its
+//! disk or runs on a copy is not mistaken for the one that cast its votes (`fen_net::Incarnation`). The
+//! directory also counts its starts, so that a stale copy is detected (`stale_disk.rs`).
 //!
-//! **The file** never grows, so that a node starts on a full disk too: the number, which earlier releases read alone, and pages that
-//! are written in place, two for each kind of record in turn. A write that is cut short leaves the page before it.
+//! **The file** never grows, so a node can start on a full disk. It holds the id, which is all that earlier
+//! releases read, and pages that are overwritten in place, alternating between two per record kind. A torn
+//! write leaves the previous page intact.
 
 use fen_net::{NodeStart, Incarnation};
 use fen_store::disk::{Disk, File};
@@ -18,35 +19,36 @@ use std::sync::Arc;
 const FILE: &str = "IDENTITY";
 const TEMP_FILE: &str = "IDENTITY.draft";
 const PAGE_BYTES: usize = 4_096;
-/// Count and checksum.
+/// The size of a page header: sequence number and checksum.
 const HEADER_BYTES: usize = 16;
-/// So many starts are remembered; a peer that has seen only earlier ones says nothing about this disk.
+/// The number of starts that are retained. A peer that has only seen earlier ones gives no evidence about
+/// this disk.
 const STARTS_MAX: usize = (PAGE_BYTES - HEADER_BYTES) / 8;
 const PEER_BYTES: usize = 32;
 
-/// What is written in pages: each kind has two of them.
+/// The kinds of record stored in pages. Each kind has two pages.
 #[derive(Clone, Copy)]
 enum PageKind {
     Starts = 1,
     Peers = 3,
 }
 
-/// See the module.
+/// The identity file of a data directory.
 pub(crate) struct Identity {
     file: Arc<dyn File>,
-    /// Who this start of the node is.
+    /// The identity of this start of the node.
     pub(crate) instance: Incarnation,
-    /// Which start of this folder it is; nought where a full disk had no room for the count.
+    /// The number of this start of the directory. Zero if it could not be recorded because the disk was full.
     pub(crate) start_number: u64,
-    /// What each start has drawn, the latest first.
+    /// The random id of each start, newest first.
     pub(crate) starts: Vec<u64>,
-    /// The latest start of each peer that was seen.
+    /// The latest observed start of each peer.
     pub(crate) peers: BTreeMap<u64, NodeStart>,
     peers_sequence: u64,
 }
 
 impl Identity {
-    /// Reads the folder's number, draws one where it has none yet, and counts this start.
+    /// Reads the directory's id, generating one if there is none, and records this start.
     pub(crate) fn open(disk: &dyn Disk) -> io::Result<Self> {
         let (file, folder_id) = match disk.open(Path::new(FILE)) {
             Ok(file) => {
@@ -87,11 +89,11 @@ impl Identity {
         Ok(identity)
     }
 
-    /// Remembers the latest starts of peers.
+    /// Persists the latest starts of peers.
     pub(crate) fn write_peers(&mut self, peers: BTreeMap<u64, NodeStart>) -> io::Result<()> {
         let fields = peers.iter().rev().flat_map(|(node, peer_start)| [*node, peer_start.data_dir_id, peer_start.number, peer_start.nonce]);
         let mut bytes: Vec<u8> = fields.flat_map(u64::to_le_bytes).collect();
-        // Of more nodes than have room, those that joined last.
+        // If not all nodes fit, keep those that joined last.
         bytes.truncate((PAGE_BYTES - HEADER_BYTES) / PEER_BYTES * PEER_BYTES);
         self.peers_sequence += 1;
         write(&*self.file, PageKind::Peers, self.peers_sequence, &bytes)?;
@@ -144,14 +146,14 @@ fn checksum(sequence: u64, content: &[u8]) -> [u8; 8] {
     digest.first_chunk().copied().unwrap_or_default()
 }
 
-/// The latest whole page of a kind, and its count; `None` where there is none yet.
+/// Returns the latest intact page of a kind and its sequence number, or `None` if there is none yet.
 fn read(file: &dyn File, kind: PageKind) -> io::Result<Option<(u64, Vec<u8>)>> {
     let mut latest = None;
     for page in 0..2 {
         let mut bytes = vec![0; PAGE_BYTES];
         match file.read_at(&mut bytes, ((kind as usize + page) * PAGE_BYTES) as u64) {
             Ok(()) => {}
-            // Of an earlier release.
+            // The file is from an earlier release.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
             Err(error) => return Err(error),
         }
@@ -177,8 +179,8 @@ fn write(file: &dyn File, kind: PageKind, sequence: u64, content: &[u8]) -> io::
     file.sync()
 }
 
-/// A number that nobody else draws, and never nought, which says nothing. It follows from random bits alone: ids of version 7
-/// also count within a millisecond of the machine's clock, and a simulated run could not be repeated.
+/// Returns a unique random number. It is never zero, which means unset. Only random bits are used: version 7
+/// ids also depend on the machine's clock, which would make simulation runs irreproducible.
 pub(crate) fn random_id() -> u64 {
     uuid::Uuid::new_v4().as_u64_pair().1.max(1)
 }

@@ -1,17 +1,17 @@
-//! Feeds the secondary indexes of the shards that this node holds, each from the node's own books.
+//! Updates the secondary indexes of this node's shards from the node's own copy of the ledger.
 //!
-//! Nobody on a transfer's way waits for it: it looks at the book between two entry batches, a stretch of accounts at a time,
-//! and reads what is sealed on a thread of its own.
+//! The transfer path never waits for this task. It reads the book between entry batches, one range of
+//! accounts at a time, and reads sealed history on a separate thread.
 
 use crate::node::router::Router;
 use crate::shard::proposer::Proposer;
 use fen_lookup::BrokenIndex;
 use std::time::Duration;
 
-/// How often it is asked whether there is something new for the secondary indexes, or one to make again.
+/// How often to check whether the secondary indexes have new data or need a rebuild.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Feeds a shard's secondary indexes for as long as the shard is served here.
+/// Keeps a shard's secondary indexes up to date for as long as this node serves the shard.
 pub(crate) async fn maintain_indexes(router: Router, proposer: Proposer) {
     let Some(index) = proposer.lookup() else { return };
     let shard = proposer.group().id();

@@ -1,6 +1,7 @@
-//! What a node remembers of the last hour, for the console: samples of its work, and what happened. Kept in memory.
+//! The node's in-memory record of the last hour for the console: workload samples and events.
 //!
-//! It costs payments nothing: a sample asks each shard one small question every few seconds, and a call adds one to a counter.
+//! The overhead for payments is negligible: a sample sends each shard one small query every few seconds, and
+//! a call increments one counter.
 
 use super::{NodeContext, payment_latency};
 use fen_api::report::{Event, EventKind, NodeReport, Sample};
@@ -11,21 +12,21 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Between two samples.
+/// The sampling interval.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
-/// An hour of them.
+/// The number of samples retained, which covers one hour.
 const SAMPLES_MAX: usize = 360;
-/// Events that are kept.
+/// The number of events retained.
 const EVENTS_MAX: usize = 500;
-/// A shard that is busy for longer is left out of a sample.
+/// A shard that does not respond within this time is omitted from a sample.
 const SHARD_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// See the module.
+/// The recent samples and events of a node.
 #[derive(Default)]
 pub(crate) struct RecentActivity {
     samples: Mutex<VecDeque<Sample>>,
     events: Mutex<VecDeque<Event>>,
-    /// Who can tell how the node is, once it has started.
+    /// The node's context, which provides its status once it has started.
     context: OnceLock<Weak<NodeContext>>,
 }
 
@@ -46,23 +47,24 @@ fn now_ms() -> u64 {
 }
 
 impl RecentActivity {
-    /// Something has happened.
+    /// Records an event.
     pub(crate) fn record(&self, kind: EventKind, text: String) {
         push(&self.events, EVENTS_MAX, Event { at_ms: now_ms(), kind: kind.into(), text });
     }
 
-    /// From now on it tells of this node.
+    /// Attaches the context of the node to report on.
     pub(crate) fn attach(&self, context: &Arc<NodeContext>) {
-        // A node has one office.
+        // A node has only one context.
         let _first = self.context.set(Arc::downgrade(context));
     }
 
-    /// This node, once it has started.
+    /// Returns the node's context, once it has started.
     pub(crate) fn context(&self) -> Option<Arc<NodeContext>> {
         self.context.get().and_then(Weak::upgrade)
     }
 
-    /// The report on this node; boxed, as a report asks shards, and shards may ask for a report.
+    /// Returns this node's report. The future is boxed because it is recursive: a report queries shards,
+    /// which may request a report.
     pub(crate) fn report(&self) -> BoxFuture<'static, Option<NodeReport>> {
         let context = self.context();
         Box::pin(async move {
@@ -85,22 +87,22 @@ impl NodeContext {
     }
 }
 
-/// What a node had done when it was looked at last.
+/// A node's cumulative work counters at one sampling time.
 #[derive(Default)]
 struct WorkCounters {
-    /// Records in the books of the shards that it leads.
+    /// The number of ledger records in each shard that the node leads.
     records: HashMap<GroupId, u64>,
-    /// Entries that its groups have applied.
+    /// The number of entries that its groups have applied.
     entries: u64,
     cpu_ms: u64,
 }
 
-/// Processor time of the process so far; nought where the system does not say.
+/// Returns the CPU time of the process so far, or zero if the system does not report it.
 fn cpu_ms() -> u64 {
-    /// Linux counts in hundredths of a second for programs, whatever its own clock does.
+    /// Linux reports times to programs in hundredths of a second, regardless of the kernel's tick rate.
     const TICK_MS: u64 = 10;
     let text = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    // Behind the program's name, the time in the program and that in the kernel are fields 12 and 13.
+    // User time and kernel time are fields 12 and 13 after the program name.
     let fields = text.rsplit(')').next().unwrap_or_default().split_whitespace();
     fields.skip(11).take(2).filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>() * TICK_MS
 }
@@ -143,7 +145,7 @@ async fn read_counters(context: &NodeContext) -> WorkCounters {
 }
 
 fn sample_of(context: &NodeContext, before: &WorkCounters, current: &WorkCounters, interval: Duration) -> Sample {
-    // A shard that it did not lead before had its records from another node.
+    // Skip shards that this node did not lead before, because another node booked their records.
     let booked = current.records.iter().filter_map(|(group, records)| {
         before.records.get(group).map(|before| records.saturating_sub(*before))
     });

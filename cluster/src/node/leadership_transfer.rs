@@ -1,6 +1,6 @@
-//! A node that stops in order gives away what it leads first, so that no payment waits for an election.
+//! On graceful shutdown, a node first transfers its leaderships, so that no payment waits for an election.
 //!
-//! Bounded by [`PATIENCE`]: where all nodes stop at once nobody is left to lead.
+//! The wait is bounded by [`TRANSFER_TIMEOUT`], because no new leader is available if all nodes stop at once.
 
 use crate::node::router::Router;
 use fen_net::NodeId;
@@ -9,11 +9,11 @@ use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a node that stops waits for others to lead.
+/// How long a stopping node waits for other nodes to take over leadership.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// The other voters, on the group's leader; who lacks least comes first.
+/// Returns the other voters in order of increasing lag. Empty unless this node is the leader.
 pub(crate) fn leader_candidates(status: &GroupStatus) -> Vec<NodeId> {
     let others = status.lag.iter().filter(|(node, _)| status.is_leader && status.voters.contains(node));
     let mut others: Vec<_> = others.map(|(node, lag)| (*lag, *node)).collect();
@@ -21,7 +21,7 @@ pub(crate) fn leader_candidates(status: &GroupStatus) -> Vec<NodeId> {
     others.into_iter().map(|(_, node)| node).collect()
 }
 
-/// Asks others to lead all that this node leads, and waits until they do.
+/// Transfers all of this node's leaderships and waits for the transfers to complete.
 pub(crate) async fn transfer_all_leaderships(router: &Router) {
     let directory = async {
         if let Some(group) = router.directory_group() {

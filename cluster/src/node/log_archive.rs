@@ -1,4 +1,4 @@
-//! The log archive: every group's log, copied continuously into a folder that outlives the nodes.
+//! The log archive: a continuous copy of every group's log in a directory that outlives the nodes.
 //!
 //! ```text
 //! <directory>/<cluster, 32 hex digits>/<group>/
@@ -8,8 +8,8 @@
 //!     interval                     in the directory's folder only: `every_seconds`
 //!     catalogue                    which stretches lie on shelves that are full; made again where it is missing
 //! ```
-//! Together with a backup it restores all shards to any moment after that (`backup/until.rs`). A standby cluster elsewhere would read the
-//! same files as they come.
+//! Together with a backup, it allows point-in-time recovery of all shards to any later time
+//! (`backup/until.rs`). A standby cluster at another site can read the same files as they arrive.
 //!
 //! **Invariants.** Only what a majority has is archived. Where a file ends follows from the log alone (`stretches.rs`), and so do its bytes:
 //! so members need not agree on who writes. The leader does; where it does not for a while, the others do (`archiver.rs`). A log is not
@@ -17,7 +17,8 @@
 //! merged (`merging.rs`). Files form a hash chain that every reader verifies (`chain.rs`), and a node appends only to an archive that holds
 //! its own history (`continuity.rs`).
 //!
-//! Deliberately absent: encryption, and removing old files by itself: `fen cluster archive` says which are older than every backup.
+//! Deliberately not implemented: encryption and automatic removal of old files. `fen cluster archive` reports
+//! which files are older than every backup.
 
 mod archiver;
 mod catalogue;
@@ -42,12 +43,12 @@ use fen_raft::{CommittedEntry, EntryBatch, GroupId, LogPosition};
 use fen_store::log_archive::{Entry, LogOwner};
 use std::path::PathBuf;
 
-/// A group's folder in an archive.
+/// Returns a group's directory in an archive.
 pub(crate) fn group_dir(owner: LogOwner) -> PathBuf {
     PathBuf::from(format!("{:032x}", owner.cluster)).join(owner.group.to_string())
 }
 
-/// The log time that an entry bears; 0 where it bears none.
+/// Returns an entry's log time, or 0 if it has none.
 pub(crate) fn log_time_of(group: GroupId, entry_batch: &EntryBatch) -> u64 {
     if group == GroupId::DIRECTORY {
         directory::log_time_of(entry_batch)
@@ -56,7 +57,7 @@ pub(crate) fn log_time_of(group: GroupId, entry_batch: &EntryBatch) -> u64 {
     }
 }
 
-/// An entry as an archive's file has it.
+/// Converts an entry to its archive file representation.
 fn to_archive_entry(group: GroupId, entry: &CommittedEntry) -> Entry<'_> {
     Entry {
         index: entry.position.index,
@@ -68,7 +69,7 @@ fn to_archive_entry(group: GroupId, entry: &CommittedEntry) -> Entry<'_> {
     }
 }
 
-/// The reverse of [`filed`].
+/// The inverse of [`to_archive_entry`].
 pub(crate) fn from_archive_entry(entry: &Entry<'_>) -> CommittedEntry {
     CommittedEntry {
         position: LogPosition { term: entry.term, index: entry.index },

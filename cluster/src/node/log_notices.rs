@@ -1,4 +1,5 @@
-//! What an operator looks for in a node's log at three in the morning: who leads, which peers are gone and back.
+//! Logs the events that an operator looks for during an incident: leader changes, and peers that become
+//! unreachable or recover.
 
 use crate::node::router::Router;
 use fen_api::report::EventKind;
@@ -8,10 +9,10 @@ use fen_raft::{GroupId, GroupStatus};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Between two looks.
+/// The polling interval.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Tells of leaders and peers until the node stops.
+/// Logs leader and peer changes until the node stops.
 pub(crate) async fn watch(router: Router) {
     let mut leaders: BTreeMap<GroupId, Option<NodeId>> = BTreeMap::new();
     let mut unreachable: BTreeMap<u64, String> = BTreeMap::new();

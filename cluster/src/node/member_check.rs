@@ -1,7 +1,8 @@
-//! Before members are changed: each node that is to have a part in it has to answer, as the node that is meant.
+//! Checks before a membership change that every node involved responds and has the expected identity.
 //!
-//! A connection is made only between nodes of one cluster, under the id that is called and, with certificates, under the name of that
-//! id (`fen_net`'s hello). So one answer says that the node runs, that it is that one, and that it can be reached from here.
+//! Connections are only established between nodes of the same cluster, with the expected node id and, when
+//! certificates are used, that id's name (the `fen_net` handshake). One response therefore proves that the
+//! node is running, is the right one and is reachable from here.
 
 use crate::directory::LEAVING_SINCE;
 use crate::error::ServeError;
@@ -11,13 +12,13 @@ use fen_net::NodeId;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a node may take to answer: it may have been started just now.
+/// How long a node may take to respond. It may have only just been started.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Between two attempts.
+/// The delay between attempts.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 impl NodeContext {
-    /// Refuses a change that gives something to a node which does not answer, or whose binary is too old.
+    /// Rejects a change that involves a node which is unresponsive or whose binary is too old.
     pub(crate) async fn check_reachable(&self, node: &wire::Node, deadline: Instant) -> Result<(), ServeError> {
         let until = deadline.min(Instant::now() + RESPONSE_TIMEOUT);
         let (id, address) = (NodeId(node.id), &node.peer_address);
@@ -38,16 +39,16 @@ impl NodeContext {
         Ok(())
     }
 
-    /// The same for a node that the directory knows.
+    /// Performs the same check for a node that is in the cluster directory.
     pub(crate) async fn check_member_reachable(&self, node: u64, deadline: Instant) -> Result<(), ServeError> {
         let directory = self.router.directory();
-        // The directory itself says that there is no such node.
+        // The cluster directory itself reports an unknown node.
         let Some(entry) = directory.node(NodeId(node)) else { return Ok(()) };
         let (peer_address, client_address) = (entry.peer_address.clone(), entry.client_address.clone());
         self.check_reachable(&wire::Node { id: node, peer_address, client_address }, deadline).await
     }
 
-    /// Whether the directory takes changes that came with a later version than the first.
+    /// Checks that the active behaviour version supports the directory changes added after the first version.
     pub(crate) fn check_supports_leaving(&self) -> Result<(), ServeError> {
         let active = self.router.directory().behaviour;
         if active >= LEAVING_SINCE {
@@ -59,7 +60,8 @@ impl NodeContext {
         )))
     }
 
-    /// Refuses to write down a node's new addresses while it still answers at the old one, as a copy of it would.
+    /// Rejects a node's new addresses while a separate instance of it, such as a copy, still responds at the
+    /// old one.
     pub(crate) async fn check_moved(&self, node: &wire::Node, deadline: Instant) -> Result<(), ServeError> {
         self.check_reachable(node, deadline).await?;
         let directory = self.router.directory();

@@ -1,13 +1,14 @@
-//! What payers wrote in payment files, as every node keeps it: names, accounts, remittance texts.
+//! Per-node storage of the payers' texts from payment files: names, accounts and remittance information.
 //!
-//! It is personal data, so it is in no log, no history and no backup: the sender of a file gives its texts to all nodes, each node
-//! keeps them in a file of their own, and each can erase them. History has a payment's id, which is a hash that leads nowhere once
-//! the text is gone. What the bytes mean is `fen-payments`' matter.
+//! This is personal data, so it is kept out of logs, history and backups. A file's sender uploads its texts
+//! to all nodes, and each node stores them in a separate file that can be erased. The history only has a
+//! payment's id, a hash that reveals nothing once the text is erased. `fen-payments` defines the meaning of
+//! the bytes.
 //!
-//! **Invariants.** Texts can be read once their last piece is durable. What was erased does not come back: an empty file stays, whose
-//! name tells the key, and the part where it was not all. The same pieces may come again.
-//! A node that was away, or is new, catches up with the others (`texts/catch_up.rs`); they are asked until then.
-//! **Limits.** Pieces of [`PIECE_BYTES_MAX`].
+//! **Invariants.** Texts are readable once their last chunk is durable. Erased data never reappears: an empty
+//! tombstone file remains, whose name gives the key and, for a partial erasure, the range. Uploading a chunk
+//! is idempotent. A node that is new or was down catches up from the others (`texts/catch_up.rs`), and reads
+//! go to them until then. **Limits.** Chunks of up to [`CHUNK_BYTES_MAX`].
 
 pub(crate) mod catch_up;
 
@@ -29,27 +30,28 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::time::Instant;
 
-/// Where they lie among a node's data.
+/// The subdirectory of the node's data directory that holds the texts.
 const DIRECTORY: &str = "texts";
 
-/// The longest piece.
+/// The maximum chunk size.
 const CHUNK_BYTES_MAX: usize = 256 << 10;
 
-/// Keys in one answer, at most.
+/// The maximum number of keys per response.
 const KEYS_MAX: usize = 10_000;
 
-/// What a key's file is called: while it comes, once it is whole, and when it was erased. Files with loans say so.
+/// The file extensions of a key: while uploading, when complete (with a separate one for files with loans),
+/// and when erased.
 const UPLOADING: &str = "coming";
 const PLAIN: &str = "plain";
 const WITH_LOANS: &str = "loans";
 const ERASED: &str = "erased";
 
-/// A node's own store. Cheap to clone.
+/// A node's local text store. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct TextStore {
     disk: Arc<dyn Disk>,
     executor: Executor,
-    /// Held while a name or a file is changed.
+    /// Held while a file is modified or renamed.
     write_lock: Arc<Mutex<()>>,
 }
 
@@ -57,12 +59,12 @@ fn path(key: u128, kind: &str) -> PathBuf {
     Path::new(DIRECTORY).join(format!("{key:032x}.{kind}"))
 }
 
-/// How a part is called that was erased.
+/// Returns the tombstone extension of an erased range.
 fn tombstone_extension(offset: u64, length: u64) -> String {
     format!("{ERASED}-{offset}-{length}")
 }
 
-/// The part that a file's name tells.
+/// Parses the erased range from a tombstone extension.
 fn parse_erased_range(kind: &str) -> Option<(u64, u64)> {
     let (offset, length) = kind.strip_prefix(ERASED)?.strip_prefix('-')?.split_once('-')?;
     Some((offset.parse().ok()?, length.parse().ok()?))
@@ -81,7 +83,7 @@ fn invalid_input(reason: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, reason)
 }
 
-/// Nothing, where there is no such file.
+/// Maps a missing file to `None`.
 fn optional<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Ok(result) => Ok(Some(result)),
@@ -95,7 +97,7 @@ impl TextStore {
         Self { disk, executor, write_lock: Arc::default() }
     }
 
-    /// Answers a question about this node's own texts.
+    /// Handles a request for this node's texts.
     async fn serve(&self, request: TextsRequest) -> Result<Bytes, ServeError> {
         let store = self.clone();
         let result = self.executor.run_blocking(move || store.handle(request)).await.flatten();
@@ -152,7 +154,7 @@ impl TextStore {
         let existing = optional(self.disk.open(&upload_path))?;
         let file = match existing {
             Some(file) => file,
-            // The last piece may come again after an answer that was lost.
+            // The last chunk may be resent after a lost response.
             None if self
                 .open(key)?
                 .is_some_and(|complete| complete.size().is_ok_and(|size| size == chunk.size)) =>
@@ -176,19 +178,19 @@ impl TextStore {
         self.disk.sync_dir(Path::new(DIRECTORY))
     }
 
-    /// What is kept here and was erased, by the names of its files; what is still coming is not.
+    /// Returns the names of the stored texts and tombstones, excluding incomplete uploads.
     fn names(&self) -> io::Result<BTreeSet<String>> {
         let names = optional(self.disk.list(Path::new(DIRECTORY)))?.unwrap_or_default();
         Ok(names.into_iter().filter(|name| !name.ends_with(UPLOADING)).collect())
     }
 
-    /// The parts of a file's texts that were erased.
+    /// Returns the erased ranges of a file's texts.
     fn erased_ranges(&self, key: u128) -> io::Result<Vec<(u64, u64)>> {
         let key = format!("{key:032x}.");
         Ok(self.names()?.iter().filter_map(|name| parse_erased_range(name.strip_prefix(&key)?)).collect())
     }
 
-    /// The texts of a file, if they are whole.
+    /// Opens a file's texts, if they are complete.
     fn open(&self, key: u128) -> io::Result<Option<Arc<dyn File>>> {
         let plain = optional(self.disk.open(&path(key, PLAIN)))?;
         if plain.is_some() { Ok(plain) } else { optional(self.disk.open(&path(key, WITH_LOANS))) }
@@ -204,7 +206,7 @@ impl TextStore {
         Ok(wire::TextsPiece { key: query.key, has_loans: false, offset, content, size })
     }
 
-    /// The keys behind one, in their order.
+    /// Returns the keys greater than `after`, in order.
     fn list(&self, after: u128, loans_only: bool) -> io::Result<BTreeSet<u128>> {
         let names = optional(self.disk.list(Path::new(DIRECTORY)))?.unwrap_or_default();
         let keys = names.iter().filter_map(|name| {
@@ -228,7 +230,7 @@ impl TextStore {
         self.disk.sync_dir(Path::new(DIRECTORY))
     }
 
-    /// Remembers that something was erased, before it is.
+    /// Writes a tombstone. This must happen before the data is erased.
     fn write_tombstone(&self, key: u128, kind: &str) -> io::Result<()> {
         self.disk.create_dir(Path::new(DIRECTORY))?;
         match self.disk.create(&path(key, kind)) {
@@ -239,7 +241,7 @@ impl TextStore {
         self.disk.sync_dir(Path::new(DIRECTORY))
     }
 
-    /// Erases a part, also of texts that are still to come.
+    /// Erases a range, even of texts that have not been uploaded yet.
     fn erase_range(&self, key: u128, offset: u64, length: u64) -> io::Result<()> {
         let file = self.open(key)?;
         let size = file.as_ref().map(|file| file.size()).transpose()?;
@@ -264,7 +266,7 @@ fn ids_message(keys: impl IntoIterator<Item = u128>) -> wire::Ids {
 }
 
 impl Router {
-    /// Answers for this node, be it the leader or not.
+    /// Handles a request on this node, whether or not it is the leader.
     pub(crate) async fn serve_texts(&self, request: TextsRequest) -> Result<Bytes, ServeError> {
         match self.texts.get() {
             Some(store) => store.serve(request).await,
@@ -272,7 +274,7 @@ impl Router {
         }
     }
 
-    /// Asks every node, all at once; each with what it says.
+    /// Sends a request to all nodes concurrently and returns each node's result.
     async fn broadcast_texts(
         &self,
         request: &TextsRequest,
@@ -295,7 +297,7 @@ impl Router {
         self.request_directory_node(node, address, self.encode_request(&PeerRequest::Texts(request.clone()))).await
     }
 
-    /// Has something done on every node, and tells on which it was not.
+    /// Runs a command on every node and reports the nodes on which it failed.
     pub(crate) async fn apply_texts_on_all_nodes(&self, request: &TextsRequest, deadline: Instant) -> wire::TextsNodes {
         let mut nodes = wire::TextsNodes::default();
         for (node, response) in self.broadcast_texts(request, deadline).await {
@@ -307,7 +309,7 @@ impl Router {
         nodes
     }
 
-    /// A piece from this node, else from any other that has it.
+    /// Reads a chunk from this node, or else from any other node that has it.
     pub(crate) async fn read_texts_chunk(
         &self,
         query: wire::TextsQuery,
@@ -330,7 +332,8 @@ impl Router {
         Ok(local)
     }
 
-    /// The files that any node has texts of. One that cannot be asked has none that others lack, unless they were away.
+    /// Lists the files for which any node has texts. An unreachable node has none that the others lack,
+    /// unless they were down.
     pub(crate) async fn texts_keys(&self, query: wire::TextsQuery, deadline: Instant) -> wire::Ids {
         let mut keys = BTreeSet::new();
         for (_node, response) in self.broadcast_texts(&TextsRequest::List(query), deadline).await {

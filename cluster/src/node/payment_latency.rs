@@ -1,14 +1,14 @@
-//! How long payments take, counted so cheaply that no payment notices: one more for each in a counter of its length.
+//! A payment latency histogram with negligible overhead: each payment increments one bucket counter.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-/// Eight lengths between a power of two and the next: a figure is at most an eighth too high.
+/// The number of buckets. With eight per power of two, a reported value is at most an eighth too high.
 const BUCKETS: usize = 320;
 
 static COUNTS: [AtomicU32; BUCKETS] = [const { AtomicU32::new(0) }; BUCKETS];
 
-/// Whether a call, by its name in figures, asks for payments.
+/// Returns whether a call, identified by its metrics label, submits payments.
 pub(crate) fn is_payment(call: &str) -> bool {
     matches!(
         call,
@@ -23,19 +23,19 @@ fn bucket_of(us: u64) -> usize {
     usize::try_from(u64::from(power) * 8 + within).unwrap_or(BUCKETS).min(BUCKETS - 1)
 }
 
-/// The longest that is counted at a place.
+/// Returns the upper bound of a bucket.
 fn upper_bound(bucket: usize) -> u64 {
     let (power, within) = (bucket / 8, bucket as u64 % 8);
     if power == 0 { within } else { ((9 + within) << (power - 1)) - 1 }
 }
 
-/// Counts one.
+/// Records one latency.
 pub(crate) fn record(latency: Duration) {
     let us = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX);
     COUNTS[bucket_of(us)].fetch_add(1, Ordering::Relaxed);
 }
 
-/// What 99 of a hundred took at most since this was asked last, in microseconds; 0 where there were none.
+/// Returns the 99th percentile latency since the last call in microseconds, or 0 if there were no payments.
 pub(crate) fn take_p99_us() -> u64 {
     let counts = COUNTS.each_ref().map(|count| u64::from(count.swap(0, Ordering::Relaxed)));
     p99(&counts)

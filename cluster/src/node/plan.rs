@@ -1,18 +1,18 @@
-//! What the reconciler is about to do: it tells how far a change of the cluster is.
+//! The reconciler's pending steps, which show the progress of a cluster change.
 
 use crate::directory::Directory;
 use std::sync::Arc;
 
-/// What is still to be done, in words; shared with who asks.
+/// Descriptions of the remaining steps, shared with status requests.
 #[derive(Default)]
 pub(crate) struct Plan {
-    /// The directory that was compared with what is.
+    /// The cluster directory that was compared with the actual state.
     pub(crate) compared: Option<Arc<Directory>>,
     pub(crate) steps: Vec<String>,
 }
 
 impl Plan {
-    /// The steps, seen from a directory that may be newer than the one that was compared.
+    /// Returns the steps for `directory`, which may be newer than the one that was compared.
     pub(crate) fn steps(&self, directory: &Arc<Directory>) -> Vec<String> {
         if self.compared.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory)) {
             return self.steps.clone();

@@ -1,9 +1,10 @@
-//! Carries out what the directory wants, on the node that leads it: members of groups, products on every shelf, days
-//! closed on every shard.
+//! Drives the cluster towards the desired state in the cluster directory: group membership, products in every
+//! catalog, and days closed on every shard. Runs on the directory's leader.
 //!
-//! **Invariants.** It keeps nothing but how long something stands still: each round compares what is wanted with what is, and takes at most one step for
-//! each group. So it may be killed at any point, and the next leader goes on. Every step is safe to take twice.
-//! Tested step by step in [`membership`](crate::shard::membership), and on real processes in `ops/fen/tests/membership.rs`.
+//! **Invariants.** The reconciler's only state is how long something has been stalled. Each round compares
+//! the desired state with the actual state and takes at most one step per group, so it can be killed at any
+//! point and the next leader resumes. Every step is idempotent. Tested step by step in
+//! [`membership`](crate::shard::membership), and on real processes in `ops/fen/tests/membership.rs`.
 
 mod shard_split;
 
@@ -30,16 +31,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Between two rounds while something is to be done; the directory's own changes begin one at once.
+/// The interval between rounds while work is pending. A directory change starts a round immediately.
 const BUSY_INTERVAL: Duration = Duration::from_millis(100);
-/// Between two rounds while nothing is.
+/// The interval between rounds while no work is pending.
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
-/// So long a shard's day-end may stand still before it is carried on from here.
+/// How long a shard's day-end may stall before the reconciler resumes it.
 const DAY_END_TIMEOUT: Duration = Duration::from_secs(3);
-/// How long a group may take over one step.
+/// The timeout for one step of a group.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Works until the node stops.
+/// Runs until the node stops.
 pub(crate) async fn run(router: Router, plan: Arc<Mutex<Plan>>) {
     let mut changes = router.directory_changes();
     let mut stalls = Stalls::new();
@@ -62,22 +63,22 @@ pub(crate) async fn run(router: Router, plan: Arc<Mutex<Plan>>) {
     }
 }
 
-/// Since when each shard's business date stands where it is, while a day is to be closed: the caller that asked for that
-/// drives it, and only what it leaves is carried on here.
+/// Each shard's business date and the time since which it is unchanged, while a day is being closed. The
+/// caller that requested the day-end drives it; the reconciler only resumes abandoned work.
 type Stalls = BTreeMap<u32, (Option<i32>, Instant)>;
 
 struct Round<'a> {
     router: &'a Router,
     directory: &'a Directory,
     stalls: &'a mut Stalls,
-    /// What was found to be done.
+    /// The pending steps found in this round.
     steps: Vec<String>,
 }
 
 impl Round<'_> {
     async fn run(mut self) -> Vec<String> {
         let voters = self.directory.keepers.clone();
-        // Every node has the directory; those that do not keep it read it.
+        // Every node has the directory; those that are not voters replicate it as learners.
         let is_learner = |node: &&u64| !voters.contains(*node) && !self.directory.leaving.contains(*node);
         let learners: Vec<u64> = self.directory.nodes.keys().filter(is_learner).copied().collect();
         self.reconcile_group(GroupId::DIRECTORY, &voters, &learners).await;
@@ -87,7 +88,7 @@ impl Round<'_> {
             if is_settled && sorted(&shard.holders) != sorted(&shard.wanted) {
                 self.change(&DirectoryChange::MembersLeft { group: shard.group }).await;
             }
-            // What another site's log says, or said last, is not for this one to carry out.
+            // Do not act on state that came from another site's log.
             if self.router.read_only_reason().is_none() {
                 self.activate_behaviour(shard).await;
                 self.propagate_grants(shard).await;
@@ -110,14 +111,14 @@ impl Round<'_> {
         self.steps
     }
 
-    /// Writes down on which folder each node runs, so that none comes back with another one.
+    /// Records each node's data directory id, so that no node can return with a different directory.
     async fn record_folder_ids(&mut self) {
         if self.directory.behaviour < LEAVING_SINCE {
             return;
         }
         let directory = self.directory;
         for node in directory.nodes.keys().filter(|node| !directory.folders.contains_key(node)) {
-            // One that is silent now is written down once it answers.
+            // An unresponsive node is recorded once it responds.
             if let Some(folder_id) = self.router.data_dir_id_of(*node) {
                 self.change(&DirectoryChange::Identify { node: *node, folder: folder_id }).await;
             }
@@ -130,7 +131,7 @@ impl Round<'_> {
         }
     }
 
-    /// One step for a group; `true` where none is left.
+    /// Takes one membership step for a group. Returns `true` if none is left.
     async fn reconcile_group(&mut self, reconcile_group: GroupId, desired: &[u64], learners: &[u64]) -> bool {
         let status = match self.membership_request(reconcile_group, MembershipRequest::Status).await {
             Ok(response) => peer_request::decode_message::<wire::GroupStatus>(response).map_err(ServeError::Unavailable),
@@ -165,7 +166,7 @@ impl Round<'_> {
         };
         let mut description = description;
         if let Some(request) = request {
-            // A change that is under way still refuses the next one: the next round asks again.
+            // A change in progress rejects the next one, so the next round retries.
             match self.membership_request(reconcile_group, request).await {
                 Ok(_done) => tracing::info!(words = %description, "membership"),
                 Err(error) => description = format!("{description} ({error})"),
@@ -175,7 +176,8 @@ impl Round<'_> {
         false
     }
 
-    /// Nobody gets a vote who does not answer now: with it the group would need it for all that it does.
+    /// Returns a prospective voter that is unresponsive. It must not be promoted, because the group's quorum
+    /// would then depend on it.
     async fn unresponsive_new_voter(&self, step: &MembershipStep, status: &wire::GroupStatus) -> Option<u64> {
         let MembershipStep::SetVoters(voters) = step else { return None };
         for node in voters.iter().filter(|node| !status.voters.contains(node)) {
@@ -205,7 +207,7 @@ impl Round<'_> {
         peer_request::decode_message(self.call(reconcile_group, &request).await?).map_err(ServeError::Unavailable)
     }
 
-    /// Has a shard behave as the cluster does, from an entry of its own log on.
+    /// Activates the cluster's behaviour version on a shard, through an entry in the shard's log.
     async fn activate_behaviour(&mut self, shard: &ShardEntry) {
         let (reconcile_group, version) = (shard.group, self.directory.behaviour);
         if shard.behaviour >= version {
@@ -221,7 +223,7 @@ impl Round<'_> {
         }
     }
 
-    /// Has a shard judge by the grants that hold now, from an entry of its own log on.
+    /// Sends the current grants to a shard, through entries in the shard's log.
     async fn propagate_grants(&mut self, shard: &ShardEntry) {
         let (reconcile_group, mut since) = (shard.group, shard.grants);
         if shard.behaviour < GRANTS_SINCE {
@@ -239,8 +241,8 @@ impl Round<'_> {
         }
     }
 
-    /// Puts the directory's products on a shard's shelf, in their order. The mark of how many lie there follows each,
-    /// so that none is put a second time but the last, which the book knows as the one in force.
+    /// Registers the directory's products in a shard's catalog, in order. The count is recorded after each
+    /// one, so only the last can be sent twice, and the book recognises it as the current version.
     async fn register_products(&mut self, shard: &ShardEntry) {
         for (index, product) in self.directory.products.iter().enumerate().skip(shard.shelved) {
             let Ok(command) = HEXLOWER.decode(product.command.as_bytes()) else {
@@ -250,8 +252,8 @@ impl Round<'_> {
             match self.submit_loan_command(GroupId(shard.group), command).await {
                 Ok(reply) => {
                     let outcome = reply.results.first().map_or("nothing", |result| &result.name);
-                    // One that collides with a shard's accounts is passed over: its loans are told so there, and the
-                    // products behind it go on.
+                    // A product that collides with a shard's accounts is skipped. Its loans on that shard are
+                    // rejected, and later products are still registered.
                     if !["created", "exists", "control_account_exists"].contains(&outcome) {
                         self.steps.push(format!("shard {}: product {}: {outcome}", shard.group, product.id));
                         return;
@@ -266,7 +268,7 @@ impl Round<'_> {
         }
     }
 
-    /// Closes the days on a shard that lags behind the others: its day-end was interrupted, or it is new.
+    /// Closes days on a shard that lags behind the others because it is new or its day-end was interrupted.
     async fn close_days(&mut self, shard: &ShardEntry) {
         let Some(through) = self.directory.closed_through else { return };
         let reconcile_group = GroupId(shard.group);

@@ -1,13 +1,15 @@
-//! Repairs a shard's files from its other members: segments one by one, found by reading them all in turn; and where the
-//! books cannot be opened at all, the whole of them. The index of ids is made again from the segments.
+//! Repairs a shard's files from its other replicas. A continuous scrub finds corrupt segments, which are
+//! replaced individually; if the ledger state cannot be opened at all, it is replaced entirely. The id index
+//! is rebuilt from the segments.
 //!
-//! The log is not touched: this node's votes and entries are in it, and what the snapshot holds was applied by a majority.
-//! So a repaired member may vote as before. A log that is damaged itself cannot be repaired so: such a node is replaced
-//! under a new id.
+//! The Raft log is not modified: it holds this node's votes and entries, and a snapshot contains only what a
+//! quorum has applied. A repaired replica can therefore keep voting. A corrupt log cannot be repaired this
+//! way; such a node is replaced under a new id.
 //!
-//! **Invariants.** What comes from a peer counts only if its hash is the one that this member agreed on (segments), or
-//! if all its pages and segments hold and it reaches to where this member's log begins (books). Segments that are sound
-//! here are not fetched. What is found and what is repaired is logged and counted.
+//! **Invariants.** A segment from a peer is accepted only if its hash is the one that this replica agreed on.
+//! A snapshot is accepted only if all its pages and segments verify and it reaches the start of this
+//! replica's log. Segments that are intact locally are not fetched. Every detected and every repaired
+//! corruption is logged and counted.
 
 use crate::peer_request::ShardQuestion;
 use crate::error::ServeError;
@@ -29,11 +31,11 @@ use std::{io, iter};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
-/// Between two segments that are read to see whether they are sound.
+/// The interval between scrubbing two segments.
 const SCRUB_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a peer may take over one piece.
+/// Timeout for fetching one chunk from a peer.
 const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
-/// How long it is waited for that a peer's snapshot reaches far enough, and between two askings.
+/// How long to wait for a peer's snapshot to reach the required index, and the delay between two requests.
 const STATE_SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
@@ -45,7 +47,7 @@ fn count_corruption(kind: &'static str, status: &'static str) {
     metrics::counter!("fen_damage_total", "what" => kind, "mended" => status).increment(1);
 }
 
-/// A shard's other members, as the directory has them.
+/// Returns a shard's other replicas according to the cluster directory.
 fn other_replicas(router: &Router, group: GroupId) -> Vec<NodeId> {
     let directory = router.directory();
     let shard = directory.shard(group);
@@ -53,8 +55,8 @@ fn other_replicas(router: &Router, group: GroupId) -> Vec<NodeId> {
     holders.iter().copied().map(NodeId).filter(|holder| *holder != router.node()).collect()
 }
 
-/// Reads a shard's segments in turn, and its index after each round of them, as long as the shard is served here, and
-/// repairs what is damaged. Once an audit has found something, all is read at once.
+/// Scrubs a shard's segments in turn, and its index after each pass, for as long as this node serves the
+/// shard, and repairs any corruption. After an audit finds a problem, one full pass runs without pauses.
 pub(crate) async fn scrub(router: Router, proposer: Proposer) {
     let (group, executor, mut next) = (proposer.group().id(), proposer.executor().clone(), 0);
     let mut unthrottled = 0;
@@ -93,11 +95,12 @@ pub(crate) async fn scrub(router: Router, proposer: Proposer) {
     }
 }
 
-/// For a shard's machine that needs a damaged segment for the next command: it waits until a sound one has come. In a
-/// simulation nobody may wait, and the machine stops.
+/// Creates the callback that a shard's state machine uses when its next command needs a corrupt segment: it
+/// blocks until an intact copy arrives. In a simulation blocking is not allowed, so the state machine stops
+/// instead.
 ///
-/// The machine has only the end of a channel: it ends when the node's router has forgotten it, and the router does not live as
-/// long as it.
+/// The state machine holds only one end of a channel. It ends once the node's router drops it, and it does
+/// not keep the router alive.
 pub(crate) fn repairer(
     router: Router,
     executor: Executor,
@@ -108,7 +111,7 @@ pub(crate) fn repairer(
         let (requests, mut request_receiver) = mpsc::unbounded_channel::<(u32, JournalError, oneshot::Sender<bool>)>();
         tokio::spawn(async move {
             while let Some((number, error, reply)) = request_receiver.recv().await {
-                // Nobody hears it where the machine was stopped meanwhile.
+                // There is no receiver if the state machine has been stopped.
                 let _ignored =
                     reply.send(try_repair_segment((&router, &executor), group, &journal, (number, &error)).await);
             }
@@ -121,7 +124,7 @@ pub(crate) fn repairer(
     })
 }
 
-/// Has a damaged segment repaired, and says what comes of it.
+/// Repairs a corrupt segment, logs the result and returns whether it succeeded.
 async fn try_repair_segment(
     node_context: (&Router, &Executor),
     group: GroupId,
@@ -143,7 +146,7 @@ async fn try_repair_segment(
     repaired.is_ok()
 }
 
-/// Fetches a segment from the first member that has it sound, and puts it in place.
+/// Fetches a segment from the first replica that has an intact copy, and installs it.
 async fn repair_segment(
     (router, executor): (&Router, &Executor),
     group: GroupId,
@@ -162,7 +165,7 @@ async fn repair_segment(
         let journal = journal.clone();
         let install = move || {
             let agreed = journal.segment_hash(number).or_else(|| journal.hash_in_file_name(number));
-            // What this member's own file is called is what the members agreed on.
+            // The name of the local file records the hash that the replicas agreed on.
             if agreed.is_some_and(|agreed| agreed != hash) {
                 return Err(io_error("the peer has another segment under this number"));
             }
@@ -204,7 +207,7 @@ async fn fetch_segment(
     }
 }
 
-/// Fetches snapshots of shards from members that have them.
+/// Fetches shard snapshots from replicas that have them.
 pub(crate) struct SnapshotFetcher<'a> {
     pub(crate) router: &'a Router,
     pub(crate) inbox: &'a Inbox,
@@ -212,8 +215,8 @@ pub(crate) struct SnapshotFetcher<'a> {
 }
 
 impl SnapshotFetcher<'_> {
-    /// Puts the books of another member in the place of those in `vault`, which cannot be opened. They reach to `at_least`
-    /// of the log or further.
+    /// Replaces the ledger state in `shard_dir`, which cannot be opened, with that of another replica. The
+    /// new state covers the log at least up to `at_least`.
     pub(crate) async fn restore_state(
         &self,
         group: GroupId,
@@ -230,7 +233,7 @@ impl SnapshotFetcher<'_> {
                 repair_segment((self.router, self.executor), group, &journal, number).await?;
             }
         }
-        // Of the checkpoint nothing is counted on; the segments hold.
+        // Reuse nothing from the checkpoint; the segments have been verified.
         let for_thread = (shard_dir.clone(), journal.clone());
         let local_data = move || {
             let (shard_dir, journal) = for_thread;
@@ -247,8 +250,8 @@ impl SnapshotFetcher<'_> {
         Ok(from)
     }
 
-    /// Puts a copy of a shard's books into the vault of another one, whose log begins at `mark`. What an earlier copy has
-    /// already is not fetched again.
+    /// Copies a shard's ledger state into the directory of another shard, whose log starts at `mark`. Data
+    /// that an earlier copy already contains is not fetched again.
     pub(crate) async fn copy(
         &self,
         (source, to): (GroupId, GroupId),
@@ -273,7 +276,7 @@ impl SnapshotFetcher<'_> {
         Ok(from)
     }
 
-    /// The snapshot of the first member that has it.
+    /// Fetches the snapshot from the first replica that can provide it.
     async fn fetch(
         &self,
         (source, to): (GroupId, GroupId),
@@ -313,7 +316,7 @@ impl SnapshotFetcher<'_> {
             let mut offset = range.start;
             while offset < range.end {
                 let remaining = range.end - offset;
-                // The contents are the first part, and here already.
+                // The table of contents is the first part and has already been fetched.
                 let chunk = match usize::try_from(offset) {
                     Ok(start) if start < length => {
                         contents_bytes.slice(start..length.min(usize::try_from(range.end).unwrap_or(length)))
@@ -332,7 +335,7 @@ impl SnapshotFetcher<'_> {
         incoming.finish()
     }
 
-    /// Puts a snapshot in force, with a mark of its own if one is given.
+    /// Installs a snapshot, overriding its mark if one is given.
     async fn install(
         &self,
         group: GroupId,
@@ -350,7 +353,7 @@ impl SnapshotFetcher<'_> {
     }
 }
 
-/// A snapshot that lies at a peer, for as long as pieces of it are asked for.
+/// A snapshot that a peer retains for as long as its chunks are being requested.
 struct RemoteSnapshot<'a> {
     router: &'a Router,
     group: GroupId,
@@ -360,7 +363,8 @@ struct RemoteSnapshot<'a> {
 }
 
 impl<'a> RemoteSnapshot<'a> {
-    /// Has a peer lend its snapshot, once it reaches far enough; and how that begins.
+    /// Requests a peer's snapshot, waiting until it reaches `at_least`. Returns the handle and the first
+    /// bytes.
     async fn request(
         router: &'a Router,
         (group, replica): (GroupId, NodeId),
@@ -382,7 +386,7 @@ impl<'a> RemoteSnapshot<'a> {
         Ok((Self { router, group, replica, position, size }, BytesMut::from(&first[..])))
     }
 
-    /// What lies at an offset, at most so many bytes.
+    /// Fetches up to `bytes` bytes at an offset.
     async fn fetch_chunk(&self, offset: u64, bytes: u64) -> io::Result<Bytes> {
         let (term, index) = self.position;
         let query = ShardQuestion::StateSnapshotPiece(wire::ImagePieceRequest {

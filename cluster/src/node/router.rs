@@ -1,4 +1,5 @@
-//! Finds the node that leads a shard and asks it, wherever it is, until there is an answer or no time left.
+//! Routes a request to the leader of a shard, on whichever node it is, and retries until there is a response
+//! or the deadline passes.
 
 mod directory;
 mod directory_leader;
@@ -32,22 +33,22 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
-/// Between two attempts while nobody leads.
+/// The delay between attempts while there is no leader.
 const RETRY_DELAY: Duration = Duration::from_millis(5);
-/// A member that has heard from the leader so lately answers at once.
+/// A replica that synchronised with the leader within this time serves stale reads immediately.
 const SYNC_TTL: Duration = Duration::from_secs(1);
-/// How long a member tries to hear from the leader.
+/// Timeout for a replica to synchronise with the leader.
 const SYNC_TIMEOUT: Duration = Duration::from_millis(500);
-/// How long a member with room on its disk has to come to lead, where enough have some.
+/// How long to wait for leadership to move to a replica with free disk space, if enough replicas have some.
 const DISK_FULL_FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
-/// How long a peer may take before another one is asked.
+/// Timeout for a request to a peer, after which another one is tried.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
-/// How often a call that waits for a leader's answer looks whether it still leads.
+/// The interval at which a call waiting for a leader checks for a leadership change.
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// The same for what looks at all of a large book.
+/// Timeout for queries that scan all of a large book.
 const SLOW_QUERY_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// See the module. Cheap to clone.
+/// Routes requests to shard leaders; see the module documentation. Cheap to clone.
 #[derive(Clone)]
 pub struct Router {
     node: NodeId,
@@ -56,29 +57,29 @@ pub struct Router {
     proposers: Arc<RwLock<HashMap<GroupId, Proposer>>>,
     directory_group: Arc<RwLock<Option<ReplicationGroup<DirectoryMachine>>>>,
     plan: Arc<Mutex<Plan>>,
-    /// The time, by which what goes into the registry of files is stamped too.
+    /// The node's clocks, which also timestamp entries of the payment file registry.
     clocks: Clocks,
-    /// When this node last had all of a shard.
+    /// The time at which this node was last caught up on each shard.
     last_synced: Arc<Mutex<HashMap<GroupId, Instant>>>,
-    /// What this node remembers of the last hour.
+    /// This node's record of the last hour.
     recent: Arc<RecentActivity>,
-    /// What payers wrote, as far as it lies on this node; once the node has started.
+    /// The payers' remittance texts stored on this node. Set once the node has started.
     pub(crate) texts: Arc<OnceLock<TextStore>>,
-    /// At which commands this node's members of shards fail.
+    /// The commands on which this node's shard replicas fail.
     failures: FailureRegistry,
-    /// What this node knows of another site.
+    /// This node's view of the other site.
     sites: Arc<SiteState>,
 }
 
-/// An answer, and who gave it.
+/// A response and the node that sent it.
 pub struct RoutedResponse {
-    /// As [`Ask`] says.
+    /// The response body, as documented on [`PeerRequest`].
     pub bytes: Bytes,
     /// The shard's leader.
     pub leader: NodeId,
 }
 
-/// Waits until this member has applied all that its leader had, by the answer to [`Ask::ReadIndex`].
+/// Waits until this replica has applied the leader's index, given the response to [`PeerRequest::ReadIndex`].
 async fn catch_up<M: StateMachine>(
     group: &ReplicationGroup<M>,
     response: &[u8],
@@ -93,7 +94,7 @@ async fn catch_up<M: StateMachine>(
 }
 
 impl Router {
-    /// For a node that sees the cluster through `directory`.
+    /// Creates the router of a node that observes the cluster through `directory`.
     pub fn new(
         node: NodeId,
         links: Links,
@@ -116,49 +117,51 @@ impl Router {
         }
     }
 
-    /// This node.
+    /// Returns this node's id.
     pub(crate) fn node(&self) -> NodeId {
         self.node
     }
 
-    /// What this node remembers of the last hour.
+    /// Returns this node's record of the last hour.
     pub(crate) fn recent(&self) -> &RecentActivity {
         &self.recent
     }
 
-    /// At which commands this node's members of shards fail.
+    /// Returns the commands on which this node's shard replicas fail.
     pub(crate) fn failures(&self) -> &FailureRegistry {
         &self.failures
     }
 
-    /// This node's clock, and what it knows of others'.
+    /// Returns this node's clock and its view of its peers' clocks.
     pub(crate) fn clocks(&self) -> &Clocks {
         &self.clocks
     }
 
-    /// The directory as this node has it.
+    /// Returns this node's copy of the cluster directory.
     pub fn directory(&self) -> Arc<Directory> {
         self.directory.borrow().clone()
     }
 
-    /// The directory's changes, as this node sees them.
+    /// Subscribes to changes of this node's copy of the cluster directory.
     pub(crate) fn directory_changes(&self) -> watch::Receiver<Arc<Directory>> {
         self.directory.clone()
     }
 
-    /// What the directory's leader on this node is about to do; filled by the [`reconciler`](crate::node::reconciler).
+    /// Returns the actions planned by the directory leader on this node, as computed by the
+    /// [`reconciler`](crate::node::reconciler).
     pub(crate) fn plan(&self) -> Arc<Mutex<Plan>> {
         self.plan.clone()
     }
 
-    /// Waits until the directory, as this node has it, is as wanted; `false` where it is not in time.
+    /// Waits until this node's copy of the cluster directory satisfies `predicate`. Returns `false` on
+    /// timeout.
     pub async fn wait_for_directory(&self, predicate: impl Fn(&Directory) -> bool, deadline: Instant) -> bool {
         let mut changes = self.directory.clone();
         let waiting = changes.wait_for(|directory| predicate(directory));
         tokio::time::timeout_at(deadline, waiting).await.is_ok_and(|result| result.is_ok())
     }
 
-    /// The directory with all that was in force anywhere when this was asked.
+    /// Performs a linearizable read of the cluster directory.
     pub(crate) async fn latest_directory(&self, deadline: Instant) -> Result<Arc<Directory>, ServeError> {
         let response = self.request_directory(&PeerRequest::ReadIndex, deadline).await?;
         let group = self
@@ -184,32 +187,33 @@ impl Router {
         catch_up(proposer.group(), &response.bytes, deadline.saturating_duration_since(Instant::now())).await
     }
 
-    /// A shard is not served on this node any more; its log and its books stay where they are.
+    /// Stops serving a shard on this node. Its log and ledger files stay on disk.
     pub fn remove(&self, group: GroupId) -> Option<Proposer> {
         self.proposers.write().unwrap_or_else(PoisonError::into_inner).remove(&group)
     }
 
-    /// A shard is served on this node from now on.
+    /// Starts serving a shard on this node.
     pub fn add(&self, group: GroupId, proposer: Proposer) {
         self.proposers.write().unwrap_or_else(PoisonError::into_inner).insert(group, proposer);
     }
 
-    /// The proposer of a shard, if this node holds it.
+    /// Returns the proposer of a shard, if this node holds it.
     pub fn proposer(&self, group: GroupId) -> Option<Proposer> {
         self.proposers.read().unwrap_or_else(PoisonError::into_inner).get(&group).cloned()
     }
 
-    /// Whether a shard is still served by this proposer; not after the node stops, the shard moves away, or begins again.
+    /// Returns whether this proposer still serves its shard. It does not after the node stops, or the shard
+    /// moves away or restarts.
     pub(crate) fn serves(&self, proposer: &Proposer) -> bool {
         self.proposer(proposer.group().id()).is_some_and(|serving| serving.is_same(proposer))
     }
 
-    /// The directory's group runs on this node from now on.
+    /// Registers the directory group that now runs on this node.
     pub fn set_directory_group(&self, group: ReplicationGroup<DirectoryMachine>) {
         *self.directory_group.write().unwrap_or_else(PoisonError::into_inner) = Some(group);
     }
 
-    /// The directory's group on this node, while it runs.
+    /// Returns the directory group, if it is running on this node.
     pub fn directory_group(&self) -> Option<ReplicationGroup<DirectoryMachine>> {
         self.directory_group.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -226,14 +230,14 @@ impl Router {
         }
     }
 
-    /// Changes the directory, wherever its leader is.
+    /// Submits a change to the directory leader, on whichever node it is.
     pub async fn change(&self, change: &DirectoryChange, deadline: Instant) -> Result<(), ServeError> {
         let request = PeerRequest::Change(with_requester(change, &self.directory()).encode());
         let reason = self.request_directory(&request, deadline).await?;
         rejection_to_result(&reason)
     }
 
-    /// Asks the directory's leader, wherever it is.
+    /// Sends a request to the directory leader, on whichever node it is.
     pub(crate) fn request_directory<'a>(
         &'a self,
         request: &'a PeerRequest,
@@ -278,7 +282,7 @@ impl Router {
         }
     }
 
-    /// What a node says of its binary, wherever it is, in the cluster or about to join.
+    /// Fetches the version information of a node that is in the cluster or about to join.
     pub(crate) async fn release_of(
         &self,
         node: NodeId,
@@ -297,7 +301,7 @@ impl Router {
         Ok(release)
     }
 
-    /// The same of a node that is at this very address, whatever the directory says of it.
+    /// Fetches the version information of the node at exactly this address, ignoring the cluster directory.
     pub(crate) async fn release_at(
         &self,
         node: NodeId,
@@ -312,21 +316,22 @@ impl Router {
         peer_request::decode_message(response).map_err(ServeError::Unavailable)
     }
 
-    /// The data folder that a node runs on, if it was heard lately.
+    /// Returns the id of a node's data directory, if the node was seen recently.
     pub(crate) fn data_dir_id_of(&self, node: u64) -> Option<u64> {
         let local_id = self.links.peer_versions().identity().data_dir_id;
         if node == self.node.0 { Some(local_id) } else { self.clocks.data_dir_of(node) }
     }
 
-    /// All proposers of this node.
+    /// Returns all proposers on this node.
     pub fn proposers(&self) -> Vec<Proposer> {
         self.proposers.read().unwrap_or_else(PoisonError::into_inner).values().cloned().collect()
     }
 
-    /// Asks a shard's leader. Asked again where a leader was lost on the way: commands bear ids, so nothing is done
-    /// twice.
+    /// Sends a request to a shard's leader, retrying if the leader is lost. Command ids make retries
+    /// idempotent.
     ///
-    /// Boxed, as nearly all that a node does waits for this: each of those futures would hold this one, and be compiled with it.
+    /// The future is boxed because nearly everything a node does awaits it; otherwise each of those futures
+    /// would embed it and be compiled with it.
     pub fn request<'a>(
         &'a self,
         group: GroupId,
@@ -360,7 +365,7 @@ impl Router {
                 disk_full_nodes.insert(target.0);
             }
             let delay = match &error {
-                // One full disk keeps nobody from paying: the leader hands over.
+                // One full disk must not block payments, so wait for the leader to transfer leadership.
                 ServeError::DiskFull(_)
                     if Instant::now() < failover_deadline && self.can_commit_without(group, &disk_full_nodes) =>
                 {
@@ -397,7 +402,8 @@ impl Router {
         }
     }
 
-    /// Asks any member of a shard, this node first: the answer, and how old it is at most, in milliseconds.
+    /// Reads from any replica of a shard, trying this node first. Returns the response and an upper bound on
+    /// its staleness in milliseconds.
     pub async fn stale_read(
         &self,
         group: GroupId,
@@ -427,8 +433,9 @@ impl Router {
         }
     }
 
-    /// Asks what goes through a whole book of a member that does not lead, so that payments do not wait for it on the leader. All that
-    /// had been answered when it was asked is in it. The leader answers where no other member does in time.
+    /// Runs a full-scan query on a follower, so that it does not block payments on the leader. The result
+    /// includes every write acknowledged before the request. Falls back to the leader if no follower responds
+    /// in time.
     pub(crate) async fn read_from_follower(
         &self,
         group: GroupId,
@@ -446,7 +453,7 @@ impl Router {
         Ok(self.request(group, &PeerRequest::Read(request.clone()), deadline).await?.bytes)
     }
 
-    /// A member that holds a shard and does not lead it: this node, or the one that lacks least.
+    /// Picks a follower of a shard: this node, or else the one with the least lag.
     fn follower(&self, group: GroupId) -> Option<NodeId> {
         let status = self.proposer(group)?.group().status();
         if !status.is_leader {
@@ -456,7 +463,7 @@ impl Router {
         responsive.min_by_key(|(_, entries)| **entries).map(|(replica, _)| *replica)
     }
 
-    /// Asks one member of a shard to look into its own books, however long that takes.
+    /// Queries one specific replica's local state, waiting until the deadline.
     pub(crate) async fn query_replica(
         &self,
         replica: NodeId,
@@ -476,12 +483,12 @@ impl Router {
         Ok(response)
     }
 
-    /// Whether a node has a shard, as far as can be heard from it.
+    /// Returns whether a node is reachable and reports that it hosts the shard.
     pub(crate) async fn hosts_shard(&self, node: NodeId, group: GroupId) -> bool {
         self.request_node(node, group, &PeerRequest::HostsShard).await.is_ok()
     }
 
-    /// Serves a question on this node; a member's answer bears its age.
+    /// Serves a request on this node. The response to a stale read is prefixed with its staleness.
     async fn serve_locally(&self, group: GroupId, request: PeerRequest) -> Result<Bytes, ServeError> {
         let proposer = self.proposer(group).ok_or(ServeError::NotLeader(None))?;
         self.check_writable(&request)?;
@@ -504,8 +511,9 @@ impl Router {
         Ok(with_age.freeze())
     }
 
-    /// A moment of which this member has all that had been answered so much earlier. Asked of the leader where the last one
-    /// is some time ago; where nobody leads, the last one there is, or what the stamps in the books say.
+    /// Returns an instant and a duration such that this replica has every write acknowledged that long before
+    /// the instant. Synchronises with the leader unless it did so recently. Without a leader, it uses the
+    /// last synchronisation or else the ledger's latest timestamp.
     async fn last_synced(&self, group: GroupId, proposer: &Proposer) -> Result<(Instant, Duration), ServeError> {
         let cached = || self.last_synced.lock().unwrap_or_else(PoisonError::into_inner).get(&group).copied();
         if let Some(synced_at) = cached().filter(|synced_at| synced_at.elapsed() < SYNC_TTL) {
@@ -521,20 +529,21 @@ impl Router {
                 if let Some(synced_at) = cached() {
                     return Ok((synced_at, Duration::ZERO));
                 }
-                // Stamps rise along the log: what was answered before the latest one is there.
+                // Timestamps increase along the log, so every write acknowledged before the latest one is
+                // present.
                 let timestamp = proposer.group().read_local(|machine| machine.shard().book().clock().get()).await?;
                 Ok((Instant::now(), Duration::from_nanos(self.clocks.system_time().saturating_sub(timestamp))))
             }
         }
     }
 
-    /// Waits until this member has all that the leader has by now.
+    /// Waits until this replica has caught up with the leader's current state.
     async fn catch_up(&self, group: GroupId, proposer: &Proposer) -> Result<(), ServeError> {
         let response = self.request(group, &PeerRequest::ReadIndex, Instant::now() + SYNC_TIMEOUT).await?;
         catch_up(proposer.group(), &response.bytes, SYNC_TIMEOUT).await
     }
 
-    /// Whether most members of a shard may have room on their disks, where these have none.
+    /// Returns whether a quorum of a shard's replicas remains once those with full disks are excluded.
     fn can_commit_without(&self, group: GroupId, disk_full_nodes: &BTreeSet<u64>) -> bool {
         let directory = self.directory();
         let has_disk_space = |holder: &&u64| !disk_full_nodes.contains(holder);
@@ -543,21 +552,23 @@ impl Router {
             .is_some_and(|shard| shard.holders.iter().filter(has_disk_space).count() * 2 > shard.holders.len())
     }
 
-    /// This node first, if it holds the shard and can write; then the others in turn.
+    /// Picks the next replica to try: this node first, if it holds the shard and can write, then the others
+    /// in turn.
     fn next_replica(&self, group: GroupId, attempt: &mut usize) -> NodeId {
         let directory = self.directory();
         let shard = directory.shard(group);
         let holders = shard.map_or(&[][..], |shard| &shard.holders);
         let start_index = holders.iter().position(|holder| *holder == self.node.0).unwrap_or(0);
-        // One without room on its disk does not hear who leads; if it still does, the others know.
+        // A replica with a full disk does not learn who the leader is. If it is still the leader itself, the
+        // others will redirect to it.
         let start_index = start_index + usize::from(self.proposer(group).is_some_and(|proposer| proposer.is_disk_full()));
         let holder = holders.get((start_index + *attempt) % holders.len().max(1)).copied();
         *attempt += 1;
         holder.map_or(self.node, NodeId)
     }
 
-    /// Asks a node that should lead, for as long as this node knows of no later leader: a leader with much to do is
-    /// not asked twice for the same, which would give it more.
+    /// Sends a request to the presumed leader and waits until this node learns of a newer leader. There is no
+    /// retry on a short timeout, which would only add load to a busy leader.
     async fn request_leader(&self, target: NodeId, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
         let Some(proposer) = self.proposer(group) else {
             return self.request_node(target, group, request).await;
@@ -593,7 +604,7 @@ impl Router {
         timeout: Duration,
     ) -> Result<Bytes, ServeError> {
         if target == self.node {
-            // Boxed: a member's read asks the leader in its turn.
+            // Boxed because of recursion: a replica's read in turn queries the leader.
             return Box::pin(self.serve_locally(group, request.clone())).await;
         }
         let directory = self.directory();

@@ -1,11 +1,11 @@
-//! Keeps a node out that runs on an older copy of its own disk.
+//! Excludes a node that runs on an outdated copy of its own disk.
 //!
-//! Restored from an image of its machine, a node has forgotten what it acknowledged since. Its peers know better, and say so in
-//! every hello (`fen_net`'s `stale_disk.rs`): how often it has started, which entries it had that are committed, when it voted. So a
-//! node first hears its peers, and only then takes up its groups; and whenever it hears later that it runs on an older copy, it stops
-//! them, tells everybody, and stops itself.
+//! A node restored from a machine image has lost what it acknowledged after the image was taken. Its peers
+//! remember its start count, its committed entries and its votes, and report them in every hello (`fen_net`'s
+//! `stale_disk.rs`). A node therefore contacts its peers before starting its groups. If it learns later that
+//! its disk is outdated, it stops its groups, notifies all peers and shuts down.
 //!
-//! **The limit.** Where no peer that can be reached knows better, an older copy is taken for the newest.
+//! **Limit.** If no reachable peer has newer information, an outdated copy is treated as current.
 
 use super::identity::Identity;
 use super::router::Router;
@@ -21,15 +21,17 @@ use std::time::Duration;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-/// So long a node that starts tries to hear a peer that does not run. All may be starting at once, when the power is back.
+/// How long a starting node tries to reach a peer that is not running. After a power outage all nodes may be
+/// starting at once.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
-/// So long it tries one that may be there: a busy one, or one that still takes this node's former start for the true one.
+/// How long it tries to reach a peer that may be running: one that is busy, or that still considers this
+/// node's previous start to be current.
 const BUSY_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(3);
-/// One attempt.
+/// Timeout for one attempt.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_millis(300);
 const RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// What a node remembers of its own disk and of its peers'.
+/// A node's records about its own disk and those of its peers.
 pub(crate) struct DiskRecords {
     incarnation: Incarnation,
     start_count: u64,
@@ -63,7 +65,8 @@ impl DiskRecords {
         self.incarnation
     }
 
-    /// Writes down which starts of peers were seen, until the node stops. A disk without room has its pages already.
+    /// Persists the observed starts of peers until the node stops. The pages are preallocated, so this works
+    /// on a full disk.
     pub(crate) async fn persist(self: Arc<Self>, executor: Executor) {
         loop {
             self.changed.notified().await;
@@ -105,7 +108,7 @@ impl DiskHistory for DiskRecords {
         let is_missing = match recorded {
             _ if self.start_count == 0 => false,
             None => true,
-            // One that lies further back than this folder remembers is taken for its own.
+            // A start older than this data directory's records is assumed to be its own.
             Some(start) => start.is_some_and(|start| *start != seen.start.nonce),
         };
         if is_missing {
@@ -118,35 +121,36 @@ impl DiskHistory for DiskRecords {
     }
 }
 
-/// Everybody else in the directory, and where each of them is.
+/// Returns all other nodes in the cluster directory, with their addresses.
 fn peers(router: &Router) -> Vec<(NodeId, String)> {
     let directory = router.directory();
     let others = directory.nodes.iter().filter(|(node, _)| **node != router.node().0);
     others.map(|(node, entry)| (NodeId(*node), entry.peer_address.clone())).collect()
 }
 
-/// What came of a hello.
+/// The result of a handshake attempt.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum HandshakeResult {
-    /// Both have told each other what they have seen.
+    /// Both nodes have exchanged their observations.
     Exchanged,
-    /// No connection, or one that was refused.
+    /// The connection failed or was rejected.
     NoConnection,
-    /// Silence.
+    /// The peer did not respond.
     NoResponse,
 }
 
-/// One exchange of hellos, in front of a question that any node answers.
+/// Performs one handshake by sending a request that any node can serve.
 async fn handshake(link: &Link) -> HandshakeResult {
     match fen_raft::forward(link, GroupId::DIRECTORY, PeerRequest::Release.encode(), ATTEMPT_TIMEOUT).await {
-        // A question is refused only behind a hello that was not.
+        // A request can be rejected only after the handshake has succeeded.
         Ok(_) | Err(NetError::Rejected(_)) => HandshakeResult::Exchanged,
         Err(NetError::Timeout { .. }) => HandshakeResult::NoResponse,
         Err(_) => HandshakeResult::NoConnection,
     }
 }
 
-/// Hears a peer, or gives it up: one that may be there later than one that does not run.
+/// Retries the handshake with a peer until it succeeds or times out. A peer that may be running gets a longer
+/// timeout.
 async fn contact_peer(links: &Links, node: NodeId, link: Link) {
     let (stale, started) = (links.peer_versions().stale_disk(), Instant::now());
     loop {
@@ -161,7 +165,7 @@ async fn contact_peer(links: &Links, node: NodeId, link: Link) {
     }
 }
 
-/// Hears all peers that answer, before this node takes part in anything.
+/// Completes a handshake with every reachable peer before this node joins any group.
 pub(crate) async fn contact_peers(links: &Links, router: &Router) -> Result<(), NodeError> {
     let handshakes = peers(router)
         .into_iter()
@@ -172,7 +176,7 @@ pub(crate) async fn contact_peers(links: &Links, router: &Router) -> Result<(), 
     Err(NodeError::StaleDisk(reason))
 }
 
-/// Tells everybody, so that status names this node wherever it is asked for.
+/// Notifies all peers, so that this node is reported in the status of every node.
 async fn notify_peers(links: &Links, router: &Router) {
     let notifications = peers(router).into_iter().map(|(node, address)| async move {
         handshake(&links.link_to_address(node, &address, StreamKind::Forward)).await;
@@ -180,7 +184,8 @@ async fn notify_peers(links: &Links, router: &Router) {
     join_all(notifications).await;
 }
 
-/// Remembers what is seen of peers' disks, until the node stops. `found` hears why its own is an older copy, once that is known.
+/// Records observations of peers' disks until the node stops. If this node's own disk turns out to be
+/// outdated, the reason is sent to `stale_reason`.
 pub(crate) async fn watch(
     records: Arc<DiskRecords>,
     executor: Executor,
@@ -193,7 +198,8 @@ pub(crate) async fn watch(
     tokio::join!(records.persist(executor), withdrawal);
 }
 
-/// Waits until a peer knows that this node runs on an older copy of its disk; then stops all its groups, and says why.
+/// Waits until a peer reports that this node's disk is outdated, then stops all groups and returns the
+/// reason.
 async fn withdraw_when_stale(links: &Links, router: &Router) -> String {
     let mut stale = links.peer_versions().stale_disk();
     let detected = stale.wait_for(Option::is_some).await.map(|reason| reason.clone().unwrap_or_default());
@@ -219,7 +225,7 @@ mod tests {
         DiskRecords::new(Identity::open(disk).unwrap(), log.unwrap().witness())
     }
 
-    /// What a peer has seen of a start.
+    /// Returns a peer's observation of a start.
     fn seen(records: &DiskRecords) -> ObservedDisk {
         let Incarnation { data_dir_id: folder, start_id: start } = records.incarnation();
         ObservedDisk { start: NodeStart { data_dir_id: folder, number: records.start_count, nonce: start }, logs: Vec::new() }

@@ -1,21 +1,23 @@
-//! Two sites: a standby that follows another cluster's log archive, and what becomes of the first site when the standby takes over.
+//! Two-site deployment: a standby site that replicates another cluster's log archive, and the fencing of the
+//! primary site when the standby takes over.
 //!
 //! ```text
 //! <archive>/<cluster>/fence      which site takes the cluster's place: from then on its nodes serve nobody
 //! <archive>/<cluster>/stopped    up to which log time that cluster has done anything, once it serves nobody
 //! <archive>/<cluster>/standbys/  each standby's progress, see `progress.rs`
 //! ```
-//! | module | does |
+//! | module | purpose |
 //! |---|---|
-//! | `follower` | on the node that leads a standby's directory: enters what was archived into the standby's own logs, and takes over |
-//! | `source_log` | reads one group's archived log, and cuts it at a moment |
+//! | `follower` | on the standby's directory leader: appends archived entries to the standby's own logs, and performs the failover |
+//! | `source_log` | reads one group's archived log and cuts it at a point in time |
 //! | `promotion` | decides when a promoted standby may take over |
 //! | `progress` | reports a standby's progress to the primary |
-//! | `status` | tells of both |
-//! | `fence` | on every node: looks whether another site takes this one's place |
+//! | `status` | reports the state of both sites |
+//! | `fence` | on every node: checks whether another site has taken over |
 //!
-//! **The cut.** All logs are followed up to one log time, then to the next. So the standby stands at moments that the first site was at, with no half of
-//! a payment, and can take over at any of them (`log_time.rs`).
+//! **Consistent cuts.** All logs are replicated up to one log time, then up to the next. The standby is
+//! therefore always in a state that the primary site was in, with no partial payments, and can take over from
+//! any such state (`log_time.rs`).
 
 pub(crate) mod fence;
 pub(crate) mod follower;
@@ -34,14 +36,14 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-/// What a node knows of two sites beside its directory.
+/// A node's two-site state that is not in the cluster directory.
 #[derive(Default)]
 pub(crate) struct SiteState {
-    /// The fence in the archive: it counts before the directory has it.
+    /// The fence read from the archive. It takes effect before the cluster directory records it.
     archive_fence: Mutex<Option<SiteFence>>,
-    /// Why this node cannot follow the other site, where it is for it to do so.
+    /// The error that prevents replication from the other site, if this node is responsible for it.
     error: Mutex<String>,
-    /// Up to which log time this site has done anything, once it serves nobody.
+    /// The log time of this site's last change, once it is fenced.
     stopped_at: AtomicU64,
     /// Whether this node has verified that every shard rejects writes.
     is_fence_confirmed: AtomicBool,
@@ -52,7 +54,7 @@ pub(crate) struct SiteState {
 }
 
 impl SiteState {
-    /// The site that takes this one's place, as far as the archive says.
+    /// Returns the fence found in the archive, if any.
     pub(crate) fn fence(&self) -> Option<SiteFence> {
         self.archive_fence.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -61,7 +63,7 @@ impl SiteState {
         *self.archive_fence.lock().unwrap_or_else(PoisonError::into_inner) = Some(fence);
     }
 
-    /// Why the other site is not followed.
+    /// Returns the current replication error.
     pub(crate) fn error(&self) -> String {
         self.error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -96,7 +98,8 @@ impl SiteState {
     }
 }
 
-/// Looks whether this node may serve anybody; what it gives back is the node's part in all this, until it stops.
+/// Checks whether this site is fenced, then returns the node's two-site background task, which runs until the
+/// node stops.
 pub(crate) async fn start(
     router: Router,
     environment: &Environment,
@@ -112,7 +115,7 @@ pub(crate) async fn start(
     }
 }
 
-/// A cluster's folder in an archive.
+/// Returns a cluster's directory within an archive.
 fn cluster_dir(cluster: u128) -> PathBuf {
     PathBuf::from(format!("{cluster:032x}"))
 }

@@ -1,11 +1,12 @@
-//! Raises the version as which the cluster behaves; what versions there are, [`fen_net::Release`] says.
+//! Raises the cluster's behaviour version. See [`fen_net::Release`] for the list of versions.
 //!
-//! **Invariants.** The directory's version is raised only when every node has just said that its binary knows it. The reconciler
-//! then puts the version into each shard's log, and from that entry on the shard's members behave so, whichever release
-//! they run. A binary that is too old for the version in force does not go on: [`is_too_old`] ends its node, its peers do not
-//! talk with it, and a book at that version is not opened.
+//! **Invariants.** The cluster directory's version is raised only after every node has just confirmed that
+//! its binary supports it. The reconciler then writes the version to each shard's log, and from that entry on
+//! the shard's replicas follow it, whichever release they run. A binary that is too old for the active
+//! version cannot continue: [`is_too_old`] stops its node, its peers reject it, and it does not open a book
+//! at that version.
 //!
-//! Tested in `tests/upgrade.rs`: nodes of two releases, renewed one after another under load.
+//! Tested in `tests/upgrade.rs` with a rolling upgrade between two releases under load.
 
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
@@ -15,7 +16,7 @@ use fen_net::{NodeId, Release};
 use futures_util::future::join_all;
 use tokio::time::Instant;
 
-/// Why a binary cannot serve a cluster that behaves as the directory says.
+/// Returns an error message if this binary does not support the cluster directory's behaviour version.
 pub(crate) fn is_too_old(release: Release, directory: &Directory) -> Option<String> {
     (directory.behaviour > release.behaviour).then(|| {
         format!(
@@ -26,7 +27,7 @@ pub(crate) fn is_too_old(release: Release, directory: &Directory) -> Option<Stri
 }
 
 impl NodeContext {
-    /// What each node says of its binary.
+    /// Queries every node for its release and supported behaviour version.
     pub(crate) async fn releases(&self) -> Vec<wire::NodeRelease> {
         let directory = self.router.directory();
         let remaining = directory.nodes.iter().filter(|(id, _)| !directory.leaving.contains(id));
@@ -41,7 +42,7 @@ impl NodeContext {
         join_all(requests).await
     }
 
-    /// Puts a version in force, or the newest that any node knows.
+    /// Activates the given behaviour version, or by default the newest that any node supports.
     pub(crate) async fn upgrade(&self, to: Option<u16>, deadline: Instant) -> Result<(), ServeError> {
         let releases = self.releases().await;
         let newest = releases.iter().map(|node| node.behaviour).max().unwrap_or_default();

@@ -1,42 +1,43 @@
-//! What a shard is asked that changes nothing. **A new question is one line of the table below.**
+//! Read-only queries to a shard. **To add a query, add one line to the table below.**
 //!
-//! Between nodes a question is its name and the message that a client sent, from protocol [`BY_NAME_SINCE`] on. Released nodes speak an
-//! earlier one, which knows questions by numbers: theirs stand behind the names, until no such node is to be renewed any more.
+//! From protocol [`BY_NAME_SINCE`] on, a query is sent between nodes as its name followed by the client's
+//! message. Released nodes use an earlier protocol that identifies queries by number. Those numbers stay next
+//! to the names for as long as upgrades from such nodes are supported.
 
 use super::decode_message;
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
 use fen_api::wire;
 use prost::Message;
 
-/// The protocol between nodes from which on questions go by their names.
+/// The first peer protocol version that identifies queries by name.
 pub(crate) const BY_NAME_SINCE: u16 = 4;
 
-/// The first byte of a question by its name: the name's length, the name and the message follow.
+/// The tag of a query identified by name. The length of the name, the name and the message follow.
 pub(super) const NAMED_QUERY_TAG: u8 = 36;
 
-/// Whether a question looks at every account or loan, or at much of history: then it takes its time on a large book.
+/// The cost of a query. One that scans every account or loan, or much of history, is slow on a large book.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum QueryCost {
     Quick,
     Long,
-    /// So long on the thread that applies commands, which wait for it there: see `Router::ask_aside`.
+    /// Slow, and runs on the thread that applies commands, which it blocks; see `Router::read_from_follower`.
     Whole,
 }
 
-/// Each line is a question, what is asked with it, and the number that protocol 3 knows it by, if it does.
+/// Defines the queries. Each line gives a query, its message and, if it has one, its number in protocol 3.
 macro_rules! queries {
     ($($(#[$doc:meta])* $pace:ident $name:ident $(($asked:ident: $message:ty))? $(= $number:literal)?;)*) => {
-        /// What changes nothing.
+        /// A read-only query to a shard.
         #[derive(Clone, PartialEq, Debug)]
         pub enum ShardQuestion {
             $($(#[$doc])* $name $(($message))?,)*
         }
 
-        /// The numbers of protocol 3.
+        /// The query numbers of protocol 3.
         const NUMBERS: &[(u8, &str)] = &[$($(($number, stringify!($name)),)?)*];
 
         impl ShardQuestion {
-            /// Whether it takes its time on a large book.
+            /// Returns whether the query is slow on a large book.
             pub(crate) fn takes_long(&self) -> bool {
                 let pace = match self {
                     $(Self::$name { .. } => QueryCost::$pace,)*
@@ -44,7 +45,7 @@ macro_rules! queries {
                 pace != QueryCost::Quick
             }
 
-            /// Whether commands wait for it where it is answered.
+            /// Returns whether the query blocks commands on the replica that serves it.
             pub(crate) fn holds_up(&self) -> bool {
                 let pace = match self {
                     $(Self::$name { .. } => QueryCost::$pace,)*
@@ -78,110 +79,116 @@ macro_rules! queries {
 }
 
 queries! {
-    /// Answered by [`wire::Accounts`].
+    /// Returns [`wire::Accounts`].
     Quick Accounts(ids: wire::Ids) = 64;
-    /// Answered by [`wire::Transfers`].
+    /// Returns [`wire::Transfers`].
     Quick Transfers(ids: wire::Ids) = 65;
-    /// Answered by [`wire::Transfers`].
+    /// Returns [`wire::Transfers`].
     Quick AccountTransfers(filter: wire::AccountFilter) = 66;
-    /// Answered by [`wire::BalanceLines`].
+    /// Returns [`wire::BalanceLines`].
     Quick Balances(filter: wire::AccountFilter) = 67;
-    /// Answered by [`wire::Positions`].
+    /// Returns [`wire::Positions`].
     Quick Positions(ids: wire::Ids) = 68;
-    /// What this shard's customers have reserved for accounts of other shards; answered by [`wire::Positions`], with nothing but that.
+    /// The amounts that this shard's customers have reserved for accounts on other shards. Returns
+    /// [`wire::Positions`] with only those amounts set.
     Quick ReservedFor(ids: wire::Ids);
-    /// Answered by [`wire::Accounts`].
+    /// Returns [`wire::Accounts`].
     Long QueryAccounts(filter: wire::QueryFilter) = 69;
-    /// Answered by [`wire::Transfers`].
+    /// Returns [`wire::Transfers`].
     Long QueryTransfers(filter: wire::QueryFilter) = 70;
-    /// Answered by [`wire::LoanDocuments`].
+    /// Returns [`wire::LoanDocuments`].
     Quick Loans(ids: wire::Ids) = 71;
-    /// A line of `fen exec` that asks for a [`fen_json::report::Report`]; answered by [`wire::LoanDocuments`].
+    /// A `fen exec` line that requests a [`fen_json::report::Report`]. Returns [`wire::LoanDocuments`].
     Long Report(line: wire::Command);
-    /// Payments over shards that receivables wait for; answered by [`wire::Transfers`].
+    /// The cross-shard payments that receivables are waiting for. Returns [`wire::Transfers`].
     Quick ReceivablePayments;
-    /// Answered by [`wire::Ids`]: those of the loans that the shard has.
+    /// Returns [`wire::Ids`] with those of the given loans that this shard holds.
     Quick LoansHere(ids: wire::Ids) = 72;
-    /// Whether the ids of some loans are free on this shard; answered by a byte, see `shard/new_ids.rs`.
+    /// Checks whether the given loan ids are unused on this shard. Returns one byte; see `shard/new_ids.rs`.
     Quick LoanIdState(ids: wire::Ids);
-    /// The same of receivables.
+    /// The same check for receivable ids.
     Quick ReceivableIdState(ids: wire::Ids);
-    /// The same of credit decisions.
+    /// The same check for credit decision ids.
     Quick DecisionIdState(ids: wire::Ids);
-    /// Answered by [`wire::TrialBalance`].
+    /// Returns [`wire::TrialBalance`].
     Whole Totals = 73;
-    /// Adds the books up again; answered by [`wire::MemberAudit`].
+    /// Recomputes the ledger's totals. Returns [`wire::MemberAudit`].
     Long Audit = 75;
-    /// The same as the books are behind this entry of the log, where that is still to come: so members can be compared while
-    /// payments go on. A member of an earlier release takes it for [`ShardQuestion::Audit`].
+    /// Audits the state right after the given log entry, if that has not been applied yet, so that replicas
+    /// can be compared under load. Earlier releases treat it as [`ShardQuestion::Audit`].
     Long AuditBehind(index: u64);
-    /// Adds up sealed history for the audits that follow: that takes its time, and no command waits for it. Answered by nothing.
+    /// Sums sealed history in preparation for later audits. This is slow but blocks no commands. The response
+    /// is empty.
     Long AuditHistory;
-    /// Folds some loans, from the one at a place on; answered by [`wire::VerifyLoansReply`].
+    /// Replays the events of some loans, starting at a given position. Returns [`wire::VerifyLoansReply`].
     Long AuditLives(asked: wire::VerifyLoansRequest) = 92;
-    /// The loans and lines of accounts; answered by [`wire::Ids`].
+    /// The loans and credit lines of the given accounts. Returns [`wire::Ids`].
     Long LoansOf(ids: wire::Ids);
-    /// What this shard said to the legs of transfers; answered by [`crate::shard::crossing::orders::Verdict`]s.
+    /// This shard's decisions on the legs of the given transfers. Returns
+    /// [`crate::shard::crossing::orders::LegDecision`]s.
     Quick Verdicts(ids: wire::Ids) = 76;
-    /// Answered by [`wire::MovedReply`].
+    /// Returns [`wire::MovedReply`].
     Quick Moved(query: wire::MovedQuery) = 96;
-    /// Answered by the business date as a little-endian `i32`, or by nothing where there is none yet.
+    /// Returns the business date as a little-endian `i32`, or an empty response if there is none yet.
     Quick BusinessDate = 74;
-    /// A page of this shard's part; the cursor is its own. Answered by [`wire::Statement`].
+    /// One page of this shard's part of a statement, with a shard-local cursor. Returns [`wire::Statement`].
     Long Statement(asked: wire::StatementRequest) = 77;
-    /// Answered by [`wire::LoanStatement`].
+    /// Returns [`wire::LoanStatement`].
     Long LoanStatement(asked: wire::LoanStatementRequest) = 78;
-    /// Who asked for transfers; answered in JSON: a name for each, or nothing.
+    /// The callers that submitted the given transfers. Returns JSON with an optional name for each.
     Long AskedBy(ids: wire::Ids);
-    /// The same of accounts that were opened.
+    /// The callers that opened the given accounts, in the same format.
     Long OpenedBy(ids: wire::Ids);
-    /// What a person was allowed to move alone today on all shards, of the first one; answered in JSON:
-    /// [`DaySum`](fen_access::day_sums::DaySum)s.
+    /// The amounts that a user was allowed to move without approval today across all shards; sent to the
+    /// first shard. Returns [`DaySum`](fen_access::day_sums::DaySum)s as JSON.
     Quick AllowedToday(person: wire::Command);
-    /// What loan events are about that leave it to the books; answered in JSON: `OrderDetails` for each.
+    /// The details that loan events leave for the ledger to determine. Returns JSON with an `OrderDetails`
+    /// for each.
     Quick Details(orders: wire::LoanBatch);
-    /// What open reservations keep; answered in JSON: `ReservationDetails` for each, or nothing.
+    /// The amounts held by open reservations. Returns JSON with an optional `ReservationDetails` for each.
     Quick Reservations(ids: wire::Ids);
-    /// Answered by [`wire::GeneralLedgerPart`].
+    /// Returns [`wire::GeneralLedgerPart`].
     Whole GeneralLedger(asked: wire::GeneralLedgerRequest) = 79;
-    /// Answered by [`wire::Portfolio`].
+    /// Returns [`wire::Portfolio`].
     Whole Portfolio = 80;
-    /// Answered by [`wire::DayEndStatus`].
+    /// Returns [`wire::DayEndStatus`].
     Quick DayEndStatus = 81;
-    /// A page of what happened on this shard; the positions are its own. With `follow` it waits for a moment where there
-    /// is nothing new. Answered by [`wire::FeedPage`].
+    /// One page of this shard's change feed, with shard-local positions. With `follow`, it waits briefly if
+    /// there are no new changes. Returns [`wire::FeedPage`].
     Long Feed(asked: wire::FeedRequest) = 82;
-    /// Adds up what has crossed to and from other shards; answered by [`wire::ClearingPart`].
+    /// Sums the transfers to and from other shards. Returns [`wire::ClearingPart`].
     Long Clearing = 83;
-    /// A page of this shard's; answered by [`wire::FoundTransfers`].
+    /// One page of this shard's matches. Returns [`wire::FoundTransfers`].
     Long SearchTransfers(search: wire::TransferSearch) = 84;
-    /// Answered by [`wire::AccountsPart`].
+    /// Returns [`wire::AccountsPart`].
     Long SearchAccounts(search: wire::AccountSearch) = 85;
-    /// What this shard counts: a transfer from shard to shard is its source's. Answered by [`wire::Turnovers`].
+    /// This shard's turnover. A cross-shard transfer is counted by its source shard. Returns
+    /// [`wire::Turnovers`].
     Long Turnover(asked: wire::TurnoverRequest) = 86;
-    /// Answered by [`wire::ExportPart`].
+    /// Returns [`wire::ExportPart`].
     Long Export(asked: wire::ExportPartRequest) = 87;
-    /// Answered by [`wire::Head`]; which cluster it is, the asker knows.
+    /// Returns [`wire::Head`] without the cluster id, which the caller already knows.
     Long Head(asked: wire::HeadsRequest) = 88;
-    /// Answered by [`wire::InclusionReply`].
+    /// Returns [`wire::InclusionReply`].
     Long Inclusion(asked: wire::InclusionRequest) = 89;
-    /// Answered by [`wire::ConsistencyReply`].
+    /// Returns [`wire::ConsistencyReply`].
     Long Consistency(asked: wire::ConsistencyRequest) = 90;
-    /// Moves old segments of this member's journal to its archive, which no answer depends on; answered by
-    /// [`wire::MemberArchived`]. Who it is, the asker knows.
+    /// Moves old segments of this replica's journal to its archive, which affects no query result. Returns
+    /// [`wire::MemberArchived`] without the node id, which the caller already knows.
     Long Archive(asked: wire::ArchiveRequest) = 91;
-    /// The same, with the archive below another folder from now on.
+    /// Archives in the same way, and switches the archive to another directory from now on.
     Long ArchiveTo(asked: wire::ArchiveToRequest);
-    /// Of the snapshot of one member; see `node/repair.rs`.
+    /// A chunk of one replica's snapshot; see `node/repair.rs`.
     Long StateSnapshotPiece(asked: wire::ImagePieceRequest) = 112;
-    /// Of a segment of one member.
+    /// A chunk of one replica's journal segment.
     Long SegmentPiece(asked: wire::SegmentPieceRequest) = 113;
-    /// Of a backup's snapshot; answered by [`wire::BackupPiece`].
+    /// A chunk of a backup's snapshot. Returns [`wire::BackupPiece`].
     Long BackupPiece(asked: wire::BackupPieceRequest) = 114;
 }
 
 impl ShardQuestion {
-    /// For the way to a node that speaks this protocol. What that one has no number for goes by its name, and is refused there.
+    /// Encodes the query for a node that uses `protocol`. A query that has no number in that protocol is sent
+    /// by name, and the node rejects it.
     pub(super) fn encode(&self, protocol: u16, bytes: &mut BytesMut) {
         let (name, is_old) = (self.name(), protocol < BY_NAME_SINCE);
         if let Some((number, _)) = NUMBERS.iter().find(|(_, known)| is_old && *known == name) {
@@ -200,7 +207,7 @@ impl ShardQuestion {
         }
     }
 
-    /// From the way, behind the first byte.
+    /// Decodes a query whose first byte has already been read.
     pub(super) fn decode(tag: u8, mut bytes: Bytes) -> Result<Self, String> {
         if tag == NAMED_QUERY_TAG && !bytes.is_empty() {
             let length = usize::from(bytes.get_u8());
@@ -218,14 +225,14 @@ impl ShardQuestion {
     }
 }
 
-/// How protocol 3 knows an audit; with the place of an entry behind it, a node of this release looks there.
+/// The protocol 3 number of an audit. If a log index follows it, a node of this release audits at that index.
 const AUDIT_TAG: u8 = 75;
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    /// What released nodes sent and took: from the table that they had.
+    /// The expected bytes come from the query table of released nodes.
     #[test]
     fn encoding_is_compatible_with_released_nodes() {
         let ids = wire::Ids { ids: vec![wire::Uint128 { high: 1, low: 2 }] };

@@ -1,10 +1,11 @@
-//! A shard's books: accounts, transfers and history, and the transfers on their way to other shards; changed by the
-//! commands of the shard's log only.
+//! A shard's ledger: accounts, transfers, history and in-flight cross-shard transfers. Only commands from the
+//! shard's log modify it.
 //!
-//! **Invariants.** Same commands in, same state and answers out, on every member. The book is changed by its own
-//! commands alone: a step of a crossing is one or two of them. What a step does a second time changes nothing.
+//! **Invariants.** The same commands produce the same state and responses on every replica. The book is
+//! modified only through its own commands: each step of a cross-shard transfer is one or two of them. Every
+//! step is idempotent.
 //!
-//! Deliberately absent: threads and disks; see `shard.rs`. Tested by `crossing/tests.rs`.
+//! Threads and disks are deliberately absent; see `shard.rs`. Tested in `crossing/tests.rs`.
 
 mod admission;
 pub(crate) mod grants;
@@ -45,34 +46,34 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use zerocopy::IntoBytes;
 
-/// The code of the clearing accounts.
+/// The account code of clearing accounts.
 const CLEARING_CODE: Code = Code::new(1);
 const _: () =
     assert!(Release::CURRENT.behaviour == Behaviour::NEWEST.get(), "nodes know the rules that their books know");
 const RESOLVES_PENDING: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
-/// See the module.
+/// A shard's ledger. See the module documentation.
 pub struct ShardLedger {
     number: u32,
     shard: Shard,
     cross_shard_transfers: CrossShardTable,
-    /// Whom it serves, where it does not serve everybody in its books.
+    /// The slots that this shard serves, if its ledger also holds customers that it does not serve.
     slot_ownership: Option<SlotOwnership>,
-    /// The newest version of the rules that this binary knows: see [`fen_net::Release`].
+    /// The newest behaviour version that this binary supports; see [`fen_net::Release`].
     behaviour_max: u16,
     pace: ClockSlew,
-    /// Who asks for the command that is being applied; nobody between two entries of the log.
+    /// The caller of the command being applied; empty between log entries.
     caller: grants::CallerEntry,
-    /// Who was named last, read.
+    /// The most recent caller name and its parsed form.
     parsed_caller: (String, Requesters),
-    /// Who may do what at this place of the log.
+    /// The grants in effect at this log position.
     grants: ShardGrants,
-    /// The leader's clock at the command that is being applied.
+    /// The leader's clock for the command being applied.
     proposed_time: u64,
     settled: Vec<SettledTransfer>,
 }
 
-/// What came to its end of a transfer to another shard.
+/// A transfer to another shard that has settled, with its result.
 type SettledTransfer = (Milestone, TransferId, PackedResult);
 
 fn invalid_entry(reason: impl std::fmt::Display) -> io::Error {
@@ -80,7 +81,7 @@ fn invalid_entry(reason: impl std::fmt::Display) -> io::Error {
 }
 
 impl ShardLedger {
-    /// The books of the shard with this number.
+    /// Creates the ledger of the shard with this number.
     pub fn new(
         number: u32,
         shard: Shard,
@@ -106,17 +107,18 @@ impl ShardLedger {
         ledger
     }
 
-    /// The same for a binary that knows so much, as this version.
+    /// Sets the behaviour version and the newest version that the binary supports.
     ///
     /// # Errors
-    /// The binary does not know it.
+    /// Returns an error if the binary does not support the version.
     pub fn with_behaviour(mut self, behaviour: u16, behaviour_max: u16) -> io::Result<Self> {
         self.behaviour_max = behaviour_max;
         self.set_behaviour(behaviour)?;
         Ok(self)
     }
 
-    /// As which version it behaves: where the old and the new way part, this is asked, never the binary.
+    /// Returns the active behaviour version. Version-dependent code must check this, never the binary's
+    /// version.
     pub fn behaviour(&self) -> u16 {
         self.shard.book().behaviour().get()
     }
@@ -132,31 +134,33 @@ impl ShardLedger {
         Ok(())
     }
 
-    /// What has come to its end since this was asked last: whichever node has taken the step, who waits on this one is to hear it.
+    /// Returns the transfers settled since the last call. Callers waiting on this node must be notified,
+    /// whichever node performed the step.
     pub(crate) fn take_settled(&mut self) -> Vec<SettledTransfer> {
         std::mem::take(&mut self.settled)
     }
 
-    /// The shard's number.
+    /// Returns the shard's number.
     pub(crate) fn number(&self) -> u32 {
         self.number
     }
 
-    /// How its time goes.
+    /// Returns the pacing state of the shard's clock.
     pub(crate) fn pace(&self) -> ClockSlew {
         self.pace
     }
 
-    /// The same with the time that was proposed last.
+    /// Sets the pacing state, which holds the most recently proposed time.
     #[must_use]
     pub(crate) fn with_pace(self, pace: ClockSlew) -> Self {
         Self { pace, ..self }
     }
 
-    /// What a leader's clock shows when the next reservation lapses.
+    /// Returns the leader clock time at which the next pending transfer expires.
     pub(crate) fn next_expiry(&self) -> Option<u64> {
         let book = self.shard.book();
-        // Time passes with the orders of a split, too, and only the next command tells the payee's side of what lapsed then.
+        // Split commands also advance time, but only the next command notifies the payee's shard of what
+        // expired then.
         if self.cross_shard_transfers.expired(book).next().is_some() {
             return Some(0);
         }
@@ -164,27 +168,28 @@ impl ShardLedger {
         Some(if self.behaviour() >= time::SINCE { self.pace.wall_time_at(clock, next) } else { next })
     }
 
-    /// Accounts, transfers and history.
+    /// Returns the accounts, transfers and history.
     pub fn shard(&self) -> &Shard {
         &self.shard
     }
 
-    /// As [`ShardBooks::shard`], to seal and to write checkpoints.
+    /// Mutable version of [`ShardLedger::shard`], for sealing and writing checkpoints.
     pub fn shard_mut(&mut self) -> &mut Shard {
         &mut self.shard
     }
 
-    /// What is on its way to other shards.
+    /// Returns the in-flight transfers to other shards.
     pub fn cross_shard_transfers(&self) -> &CrossShardTable {
         &self.cross_shard_transfers
     }
 
-    /// Whom it serves, where it does not serve everybody in its books.
+    /// Returns the slots that this shard serves, if its ledger also holds customers that it does not serve.
     pub fn slot_ownership(&self) -> Option<&SlotOwnership> {
         self.slot_ownership.as_ref()
     }
 
-    /// Whether questions about these accounts are answered here; the directory tells where else, or will in a moment.
+    /// Returns whether this shard serves queries about these accounts. If not, the cluster directory names
+    /// the right shard or soon will.
     pub(crate) fn serves_queries(&self, accounts: &[AccountId]) -> bool {
         self.slot_ownership.as_ref().is_none_or(|slot_ownership| {
             slot_ownership.shard == self.number
@@ -192,21 +197,23 @@ impl ShardLedger {
         })
     }
 
-    /// An account as this shard tells it: of the bank's own its part.
+    /// Returns an account as this shard reports it. For the bank's own accounts, that is only this shard's
+    /// part.
     pub fn account_view(&self, account: Account) -> Account {
         self.slot_ownership
             .as_ref()
             .map_or(account, |slot_ownership| slot_ownership.reported_account(account, Timestamp::MAX))
     }
 
-    /// All accounts that this shard tells.
+    /// Returns all accounts that this shard reports.
     pub(crate) fn accounts(&self) -> impl Iterator<Item = Account> {
         let book = self.shard.book();
         let all = fen_ledger::reports::accounts(book);
         all.filter(move |account| book.accounts().serves(account.id)).map(move |account| self.account_view(account))
     }
 
-    /// Crossings that wait for a step of this shard's and came after `turn`, oldest first, with their turns.
+    /// Returns the cross-shard transfers after sequence number `sequence` that are waiting for a step by this
+    /// shard, oldest first, with their sequence numbers.
     pub fn due_after(&self, sequence: u64, count_max: usize) -> Vec<(u64, CrossShardTransfer)> {
         let mut all = Vec::with_capacity(self.cross_shard_transfers.due_len().min(count_max));
         let due = self.cross_shard_transfers.due_after(sequence).filter(|(_, transfer)| self.owns_payer(transfer));
@@ -214,7 +221,7 @@ impl ShardLedger {
         all
     }
 
-    /// Whether a crossing's payer is served here, and goes on to be.
+    /// Returns whether this shard serves a cross-shard transfer's payer and will continue to.
     fn owns_payer(&self, transfer: &CrossShardTransfer) -> bool {
         let payer = transfer.transfer.debit_account_id;
         self.slot_ownership
@@ -222,7 +229,7 @@ impl ShardLedger {
             .is_none_or(|slot_ownership| slot_ownership.shard == self.number && slot_ownership.accepts_writes(payer))
     }
 
-    /// One number for all of it: members that have applied the same log have the same one.
+    /// Returns a digest of the entire state. Replicas that have applied the same log have the same digest.
     pub fn digest(&self) -> [u8; 32] {
         let mut hasher = Sha256::new();
         hasher.update(self.shard.digest());
@@ -234,7 +241,8 @@ impl ShardLedger {
         }
         if self.behaviour() > INITIAL_BEHAVIOUR {
             hasher.update(self.behaviour().to_le_bytes());
-            // Time passes also while nothing changes; a digest that goes with it cannot be compared with an earlier one.
+            // Time advances even when nothing changes, so a digest that includes it cannot be compared with
+            // an earlier one.
             if self.behaviour() < time::NOT_IN_DIGEST_SINCE {
                 hasher.update(self.pace.proposed.to_le_bytes());
             }
@@ -246,10 +254,12 @@ impl ShardLedger {
         hasher.finalize().into()
     }
 
-    /// Applies one command of the log; its body must be aligned to 16 bytes. The leader's clock is a proposal.
+    /// Applies one log command, whose body must be 16-byte aligned. The leader's clock is only a proposed
+    /// time.
     ///
     /// # Errors
-    /// Where the log carries what no leader puts into it, or history cannot be read: the node must stop.
+    /// Returns an error if the log holds an entry that no leader would write, or if history cannot be read.
+    /// The node must then stop.
     pub fn apply(&mut self, proposed_time_ns: u64, number: u16, body: &[u8]) -> io::Result<Bytes> {
         if split_command::kind::is_split_command(number) {
             self.apply_split_command(proposed_time_ns, number, body)?;
@@ -309,14 +319,14 @@ impl ShardLedger {
         Ok(response)
     }
 
-    /// Hands a command to the book, with the stamp that it gets there.
+    /// Assigns a timestamp to a command and applies it to the book.
     fn post(&mut self, proposed_time_ns: u64, command: &Command<'_>) -> io::Result<Reply> {
         let timestamps = u64::try_from(command.stamp_count()).map_err(io::Error::other)?;
         let clock = self.shard.book().clock().get();
         let proposed_time_ns = proposed_time_ns.min(TIMESTAMP_MAX.get());
         let time = if self.behaviour() >= time::SINCE { self.pace.next(clock, proposed_time_ns) } else { proposed_time_ns };
         let timestamp = time.min(TIMESTAMP_MAX.get()).max(clock.saturating_add(timestamps));
-        // The shard counts commands, of which an entry may hold several; its count is its own.
+        // The shard has its own index, which counts commands; one log entry may hold several.
         let next = LogIndex::new(self.shard.applied().get() + 1);
         self.shard.apply(next, command, Timestamp::new(timestamp)).map_err(io::Error::other)
     }
@@ -339,14 +349,14 @@ impl ShardLedger {
         }
     }
 
-    /// Tells the book which transfers of the next command are parts of payments that take others back.
+    /// Marks the transfers of the next command that are legs of reversals.
     fn mark_reversals<'a>(&mut self, parts: impl Iterator<Item = (TransferId, &'a Transfer)>) {
         if self.behaviour() < Behaviour::FIFTH.get() {
             return;
         }
         let is_immediate = |requested: &Transfer| !requested.flags.contains(TransferFlags::PENDING);
         let steps = parts.filter(|(_, requested)| is_immediate(requested)).filter_map(|(id, requested)| {
-            // Its id tells, whatever marks it bears on its way.
+            // A reversal is identified by its id, regardless of the flags that it carries in transit.
             Some((id, PaymentStep::TakesBack(takes_back(requested)?)))
         });
         let steps: BTreeMap<TransferId, PaymentStep> = steps.collect();
@@ -355,7 +365,7 @@ impl ShardLedger {
         }
     }
 
-    /// The same, where some of them pay what is due of a claim.
+    /// Posts transfers, of which those in `due` pay an amount due on a claim.
     fn post_due(
         &mut self,
         proposed_time_ns: u64,
@@ -371,9 +381,9 @@ impl ShardLedger {
         outcomes
     }
 
-    /// Ends reservations under ids that follow from a payment's. A client may have taken such an id, as any is free to him: then the end
-    /// takes a further one, which follows from that in the same way. For what was under way already, that is all that can be done: the
-    /// other shard has its part.
+    /// Posts or voids pending transfers under ids derived from a payment's id. Clients may choose any id, so
+    /// a derived id may already be taken; the next id is then derived from it in the same way. This is the
+    /// only option for a transfer already in flight, because the other shard has applied its leg.
     fn resolve_pending(
         &mut self,
         proposed_time_ns: u64,
@@ -402,7 +412,7 @@ impl ShardLedger {
         }
     }
 
-    /// This id of a step, or where it is taken the first free one that follows from it.
+    /// Returns this step id or, if it is taken, the first free id derived from it.
     fn free_id(&self, mut id: TransferId, step: Step) -> io::Result<TransferId> {
         while self.find(id)?.is_some() {
             id = step_id(id, step);
@@ -410,7 +420,7 @@ impl ShardLedger {
         Ok(id)
     }
 
-    /// An id that no reservation has, to be named instead of one that is not to be found.
+    /// Returns an id that no pending transfer has, as a substitute for one that must not be found.
     fn unused_pending_id(&self, hidden: TransferId) -> TransferId {
         let has_sentinel = self.shard.book().behaviour() >= Behaviour::FIFTH;
         if has_sentinel { NO_TRANSFER } else { step_id(hidden, Step::Settle) }
@@ -420,14 +430,15 @@ impl ShardLedger {
         self.shard.find_record(id).map_err(io::Error::other)
     }
 
-    /// Whether a reservation is the payee's half of one between shards: its end is decided on the payer's, and no client's to give.
+    /// Returns whether a pending transfer is the payee's leg of a cross-shard transfer. The payer's shard
+    /// resolves it; clients may not.
     fn is_payee_leg(&self, reservation: TransferId) -> bool {
         let open = self.shard.book().pendings().get(reservation);
         self.behaviour() >= Behaviour::FIFTH.get()
             && open.is_some_and(|open| is_clearing(open.transfer.debit_account_id))
     }
 
-    /// Whether a client's command would end such a half.
+    /// Returns whether a client's command would post or void such a leg.
     fn resolves_payee_leg(&self, number: u16, body: &[u8]) -> io::Result<bool> {
         if self.shard.book().pendings().is_empty() {
             return Ok(false);
@@ -448,7 +459,7 @@ impl ShardLedger {
         Ok(events.iter().any(|event| event.flags.intersects(RESOLVES_PENDING)))
     }
 
-    /// Opens what is missing of the clearing accounts to or from other shards.
+    /// Opens any missing clearing accounts to or from other shards.
     fn open_clearing(&mut self, proposed_time_ns: u64, ids: &ClearingAccounts) -> io::Result<()> {
         let accounts = self.shard.book().accounts();
         let missing = ids.0.iter().filter(|(id, _)| accounts.slot_of(*id).is_none());
@@ -466,7 +477,7 @@ impl ShardLedger {
     }
 }
 
-/// The clearing accounts that a command needs, by rising id. They are few, and mostly the one just seen.
+/// The clearing accounts that a command needs, sorted by id. There are few, and usually the same one repeats.
 #[derive(Default)]
 struct ClearingAccounts(Vec<(AccountId, LedgerCode)>);
 

@@ -1,6 +1,7 @@
-//! Who asks for what a task does: named in the books' log, so that history tells it, and in the audit stream.
+//! The caller on whose behalf a task runs. It is recorded in the ledger's log, so that history includes it,
+//! and in the audit stream.
 //!
-//! What is done inside the node has no caller.
+//! Work that the node initiates itself has no caller.
 
 use super::books::grants::CallerEntry;
 use bytes::Bytes;
@@ -13,83 +14,84 @@ use std::future::Future;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// What naming a caller takes in an entry of the log, at most: a name or two, two heads, and what fills up to 16.
+/// The maximum space that a caller takes in a log entry: one or two names, two headers, and padding to 16
+/// bytes.
 pub(crate) const CALLER_BYTES_MAX: usize = 224;
-/// The longest text that names a caller there.
+/// The maximum length of a caller's name in the log.
 const LOGGED_NAME_BYTES_MAX: usize = 176;
 
 tokio::task_local! {
-    /// Who asked for what this task does.
+    /// The caller on whose behalf this task runs.
     static CALLER: Arc<Caller>;
 }
 
-/// What a command was allowed of somebody's day; see `gateway/day_sums.rs`.
+/// The part of a user's daily limit that was allotted to a command. See `gateway/day_sums.rs`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct DailyAllowance {
-    /// Whose day it is.
+    /// The user whose limit applies.
     pub(crate) person: Principal,
-    /// Names the command.
+    /// The command's identifier.
     pub(crate) command: String,
-    /// What each event adds to the sums.
+    /// The amounts that each event adds to the daily totals.
     pub(crate) events: Vec<Vec<DaySum>>,
-    /// Whether the same command was allowed before: what was done by then is counted.
+    /// Whether the same command was allowed before, in which case its completed events are already counted.
     pub(crate) is_retry: bool,
 }
 
-/// Who asks for something.
+/// The caller of a request.
 #[derive(Debug)]
 pub(crate) struct Caller {
-    /// Whom the node takes them for; `None` where nobody was named.
+    /// The authenticated principal, or `None` for an anonymous caller.
     pub(crate) principal: Option<Principal>,
-    /// By what.
+    /// The authentication method.
     pub(crate) auth_method: &'static str,
     pub(crate) from: Option<IpAddr>,
-    /// Whether a second person has released it: then it was judged.
+    /// Whether a second user has approved the request, which means that it is already authorised.
     pub(crate) is_approved: bool,
-    /// The certificate that says so, by which a login that they make ends with it.
+    /// The caller's certificate. A login that the caller creates ends together with it.
     pub(crate) certificate: Option<CertificateId>,
-    /// Why they ask, in their words: for who may have to approve it.
+    /// The caller's stated reason, which is shown to a potential approver.
     pub(crate) reason: String,
-    /// What their command was allowed of a sum of the day.
+    /// The part of a daily limit that was allotted to the caller's command.
     allowance: Mutex<Option<DailyAllowance>>,
-    /// As the books' log names them; not where it does not know callers yet.
+    /// The caller's identity in the ledger's log, or `None` if the log does not record callers yet.
     logged_identity: Mutex<Option<LoggedIdentity>>,
     details: Mutex<AuditDetails>,
 }
 
-/// Who asks, for the books' log.
+/// A caller's identity as recorded in the ledger's log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct LoggedIdentity {
-    /// Their name, and the second person's, where there is one.
+    /// The caller's name, and the approver's if there is one.
     name: Arc<str>,
     has_approver: bool,
-    /// How many changes of the directory's grants were known where they were judged.
+    /// The version of the directory's grants against which the caller was authorised.
     grants: u32,
 }
 
 impl LoggedIdentity {
-    /// As a peer or history has it.
+    /// Creates an identity from a name given by a peer or by history.
     pub(crate) fn new(name: Arc<str>, grants: u32) -> Self {
         Self { name, has_approver: false, grants }
     }
 
-    /// As history has it.
+    /// Returns the name as recorded in history.
     pub(crate) fn name(&self) -> &Arc<str> {
         &self.name
     }
 
-    /// How many changes of the directory's grants were known where they were judged.
+    /// Returns the version of the directory's grants against which the caller was authorised.
     pub(crate) fn grants(&self) -> u32 {
         self.grants
     }
 
-    /// As an entry of the log says it.
+    /// Encodes the identity for a log entry.
     pub(crate) fn encode(&self) -> Bytes {
         CallerEntry::encode(self.grants, &self.name)
     }
 }
 
-/// What is learned of a call on its way, for the audit stream.
+/// Details collected during a call, for the audit stream.
 #[derive(Default, Debug)]
 pub(crate) struct AuditDetails {
     pub(crate) operation: Option<Operation>,
@@ -103,45 +105,47 @@ impl Caller {
         Self { principal, auth_method, from, is_approved: false, certificate: None, reason, allowance, logged_identity, details }
     }
 
-    /// The same, to be named in the books' log, where that knows callers: then it says how many changes of the grants are known.
-    /// A node is none: benches and tests ask with its certificate.
+    /// Marks the caller to be recorded in the ledger's log. `grants` is the grants version, or `None` if the
+    /// log does not record callers. Nodes are never recorded, because benchmarks and tests use node
+    /// certificates.
     pub(crate) fn named_in_log(self, grants: Option<u32>) -> Self {
         let principal = self.principal.as_ref().filter(|principal| principal.kind() != PrincipalKind::Node);
         let logged_identity = principal.zip(grants).map(|(principal, grants)| LoggedIdentity::new(Arc::from(principal.to_string()), grants));
         Self { logged_identity: Mutex::new(logged_identity), ..self }
     }
 
-    /// Somebody whom a certificate would name so; for callers within the process.
+    /// Creates an in-process caller, as if authenticated by a certificate.
     pub(crate) fn in_process(principal: &Principal, grants: Option<u32>) -> Self {
         Self::new(Some(principal.clone()), "certificate", None).named_in_log(grants)
     }
 
-    /// The same, who says why.
+    /// Sets the caller's stated reason.
     pub(crate) fn with_reason(self, reason: String) -> Self {
         Self { reason, ..self }
     }
 
-    /// The same, known by this certificate.
+    /// Sets the certificate that identifies the caller.
     pub(crate) fn with_certificate(self, certificate: Option<CertificateId>) -> Self {
         Self { certificate, ..self }
     }
 
-    /// Their next command was allowed so much of a sum of the day.
+    /// Records the part of a daily limit that was allotted to the caller's next command.
     pub(crate) fn set_allowance(&self, allowance: Option<DailyAllowance>) {
         *self.allowance.lock().unwrap_or_else(PoisonError::into_inner) = allowance;
     }
 
-    /// What that was, once.
+    /// Takes the recorded allotment, leaving none.
     pub(crate) fn take_allowance(&self) -> Option<DailyAllowance> {
         self.allowance.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
-    /// The cluster itself, where somebody's asking has it do what they need not be allowed to.
+    /// Returns the cluster itself as a caller, for follow-up work that the original caller needs no
+    /// permission for.
     pub(crate) fn cluster() -> Self {
         Self { is_approved: true, ..Self::new(None, "", None) }
     }
 
-    /// The one who made a proposal, once somebody has released it.
+    /// Creates the caller for an approved proposal, acting as its proposer.
     pub(crate) fn from_proposal(principal: &Principal, approved_by: &Principal, grants: Option<u32>) -> Self {
         let caller =
             Self { is_approved: true, ..Self::new(Some(principal.clone()), "proposal", None) }.named_in_log(grants);
@@ -149,12 +153,13 @@ impl Caller {
         caller
     }
 
-    /// As a peer names them, which has judged what they ask for.
+    /// Creates a caller forwarded by a peer, which has already authorised the request.
     pub(crate) fn from_peer(logged_identity: LoggedIdentity) -> Self {
         Self { is_approved: true, logged_identity: Mutex::new(Some(logged_identity)), ..Self::new(None, "peer", None) }
     }
 
-    /// What they ask for next was let in by so many changes of the grants, and by a second person, where one was needed.
+    /// Records the grants version that authorised the caller's next request, and its approver if one was
+    /// needed.
     pub(crate) fn record_authorisation(&self, grants: u32, approved_by: Option<&Principal>) {
         let mut logged_identity = self.logged_identity.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(logged_identity) = &mut *logged_identity else { return };
@@ -165,33 +170,33 @@ impl Caller {
         }
     }
 
-    /// Whether the connection itself says who they are.
+    /// Returns whether the connection itself identifies the caller.
     pub(crate) fn is_identified_by_connection(&self) -> bool {
         matches!(self.auth_method, "" | "certificate")
     }
 
-    /// How the books' log names them, if it does.
+    /// Returns the caller's identity for the ledger's log, if it is recorded there.
     pub(crate) fn logged_identity(&self) -> Option<LoggedIdentity> {
         let logged_identity = self.logged_identity.lock().unwrap_or_else(PoisonError::into_inner).clone();
         logged_identity.filter(|logged_identity| logged_identity.name.len() <= LOGGED_NAME_BYTES_MAX)
     }
 
-    /// Who asked for what this task does, if somebody outside did.
+    /// Returns the external caller of the current task, if any.
     pub(crate) fn current() -> Option<Arc<Self>> {
         CALLER.try_with(Clone::clone).ok()
     }
 
-    /// Does something as asked for by them.
+    /// Runs a future on behalf of this caller.
     pub(crate) async fn scope<T>(self: Arc<Self>, work: impl Future<Output = T>) -> T {
         CALLER.scope(self, work).await
     }
 
-    /// What is known of the call so far.
+    /// Returns the details collected about the call so far.
     pub(crate) fn details(&self) -> MutexGuard<'_, AuditDetails> {
         self.details.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What the call turned out to be.
+    /// Records the call's operation and subject.
     pub(crate) fn record_operation(&self, operation: Operation, subject: impl FnOnce() -> String) {
         let mut details = self.details();
         if details.operation.is_none() {
@@ -203,12 +208,12 @@ impl Caller {
         }
     }
 
-    /// Whether it is known what a question is about.
+    /// Returns whether the subject of a query has been recorded.
     pub(crate) fn has_subject(&self) -> bool {
         !self.details().subject.is_empty()
     }
 
-    /// What a question is about, unless that is known.
+    /// Records the subject of a query, unless one is already recorded.
     pub(crate) fn record_subject(&self, subject: impl FnOnce() -> String) {
         let mut details = self.details();
         if details.subject.is_empty() {
@@ -216,12 +221,12 @@ impl Caller {
         }
     }
 
-    /// What it is about, once that is known.
+    /// Sets the subject of the call.
     pub(crate) fn set_subject(&self, subject: String) {
         self.details().subject = subject;
     }
 
-    /// Why it was refused, or would be.
+    /// Records why the call was rejected, or would be.
     pub(crate) fn record_rejection(&self, rejection_reason: String) {
         self.details().rejection_reason = rejection_reason;
     }

@@ -1,43 +1,48 @@
-//! Transfers from a customer of one shard to a customer of another.
+//! Cross-shard transfers, from a customer on one shard to a customer on another.
 //!
 //! ```text
 //! source shard   out      reserve: payer -> clearing. It is *out* from here on, as state of the shard: nothing is in its history
 //! target shard   in       clearing -> payee; done, or refused for good. This is the decision
 //! source shard   decide   post it: payer -> clearing; or let go of it, and keep the target's reason
 //! ```
-//! So a payment has one record on each side, under its own id, and each tells payer and payee ([`fen_book::clearing`]). Who asked for it is
-//! kept until it has its record ([`askers`]).
+//! A payment therefore has one record on each shard, under its own id, and both records show the payer and
+//! the payee ([`fen_book::clearing`]). The requester is stored until the record exists ([`requesters`]).
 //!
-//! A transfer that only reserves (`pending`) has records of its own on both sides: `out` and `in` reserve, and it stays *reserved* after
-//! `decide`. Its end is decided on the source, by the client's post or void or by the timeout; then
+//! A transfer that only reserves (`pending`) has its own records on both shards: `out` and `in` reserve, and
+//! it stays *reserved* after `decide`. The source decides how it ends, by the client's post or void or by the
+//! timeout. Two more steps follow:
 //! ```text
 //! target shard   end      post or void the leg
 //! source shard   ended    forget it
 //! ```
-//! Before the fifth behaviour every transfer was carried so: a reservation under its own id, a leg under an id that follows from it, and the
-//! post of the reservation. What was under way then comes to its end in that way.
+//! Before behaviour version 5, every transfer worked this way: a reservation under its own id, a leg under a
+//! derived id, and the post of the reservation. Transfers that were in flight at the upgrade finish that way.
 //!
-//! **Invariants.** Every step is a command in the log of its shard, with the transfer's id or one that follows from it, so a step taken
-//! twice is taken once. What is open is state of the source shard
-//! ([`table`]), in its log, its checkpoint and its snapshot: the leader takes the next step from there (`node/crossing_driver.rs`);
-//! nobody else remembers anything. The target's word is final: a refused payment's id is burned there, so a late second
-//! question hears the same; and then on the source, so that nobody asks anew under it. Money is in clearing or in an account, never in neither and never in both.
+//! **Invariants.** Every step is a command in its shard's log, keyed by the transfer's id or one derived from
+//! it, so steps are idempotent. Open transfers are state of the source shard ([`table`]) and are in its log,
+//! checkpoint and snapshot. The leader drives the next step from that state (`node/crossing_driver.rs`); no
+//! other component stores anything. The target's decision is final. A rejected payment's id is burned on the
+//! target, so a late duplicate gets the same result, and then on the source, so that the id cannot be reused.
+//! Money is always in exactly one place: a clearing account or a customer's account.
 //!
-//! **What a client hears.** The statuses of a transfer within one shard. The source's refusals come first, then the
-//! target's; so where both would refuse, the answer can differ from that of one book (a payer without cover hears
-//! `exceeds_credits` although the payee does not exist). Where payer's, payee's and transfer's ledger are not one,
-//! it is always `accounts_must_have_the_same_ledger`. A retry hears `exists`; after a refusal that a book burns,
-//! `id_already_failed`; after any other refusal, the same one again. `balancing_debit` takes what the payer has;
-//! `balancing_credit` reserves all that is asked (it must be there) and moves what the payee's side allows.
-//! Linked events over several shards and imported ones that cross are refused with statuses of their own, and nothing
-//! of them is done. A post or void of a transfer that is still on its way waits for it; one that comes in the same batch
-//! as what it ends is asked once more by itself when that is decided, at this or an earlier asking.
+//! **Statuses.** A client receives the same statuses as for a transfer within one shard. The source's
+//! rejections take precedence over the target's, so if both would reject, the status can differ from that of
+//! a single book (a payer without funds gets `exceeds_credits` even if the payee does not exist). If the
+//! ledgers of payer, payee and transfer differ, the status is always `accounts_must_have_the_same_ledger`. A
+//! retry returns `exists` after success, `id_already_failed` after a rejection that burns the id, and the
+//! same status after any other rejection. `balancing_debit` takes the payer's available funds;
+//! `balancing_credit` reserves the full requested amount, which must be available, and moves as much as the
+//! payee's side allows. Linked events that span shards and imported cross-shard events are rejected with
+//! dedicated statuses and have no effect. A post or void of a transfer that is still in flight waits for it.
+//! If it is in the same batch as that transfer, it is resubmitted on its own once the transfer is decided, in
+//! this attempt or an earlier one.
 //!
-//! Limits: [`table::OPEN_MAX`] open crossings a shard; past that, `Busy`. Deliberately absent: chains over several
-//! shards, and the end of a reservation between shards by `end_chains` or with receipts.
+//! Limits: [`table::OPEN_MAX`] open cross-shard transfers per shard, after which requests get `Busy`.
+//! Deliberately not implemented: chains that span shards, and ending a cross-shard reservation with
+//! `end_chains` or with receipts.
 //!
-//! Tested by `crossing/tests.rs` (two books, steps repeated, lost and reordered) and `tests/crossing.rs` (three nodes
-//! whose leaders are killed).
+//! Tested by `crossing/tests.rs` (two books with repeated, lost and reordered steps) and `tests/crossing.rs`
+//! (three nodes whose leaders are killed).
 
 pub mod requesters;
 pub mod steps;

@@ -1,24 +1,26 @@
-//! The numbers of the commands that this release takes from clients: the book's own, and what their bodies are made of.
+//! The command kinds that this release accepts from clients, which are the book's own, and the layout of
+//! their bodies.
 
 pub use fen_book::command::kind::*;
 
 use fen_book::{AccountOpening, CHAIN_ENDS_MAX, ChainEnd, EVENTS_MAX, LimitChange};
 
-/// What a command's body is made of.
+/// The layout of a command's body.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BodyLayout {
-    /// Records of one length.
+    /// Fixed-size records.
     Fixed {
-        /// The length.
+        /// The size of one record.
         bytes: usize,
-        /// At most so many.
+        /// The maximum number of records.
         count_max: usize,
     },
-    /// What only the loan side reads, or agreements.
+    /// An opaque body that only the loan or agreement code parses.
     Opaque,
 }
 
-/// How long the records of a kind are, and how many a command takes; `None` for what this release does not know.
+/// Returns the record size and maximum record count of a command kind, or `None` if this release does not
+/// know the kind.
 pub fn body_layout(kind: u16) -> Option<BodyLayout> {
     let fixed = |bytes: usize, count_max: usize| Some(BodyLayout::Fixed { bytes, count_max });
     match kind {

@@ -1,13 +1,14 @@
-//! The state machine of a shard: the book, replicated.
+//! The state machine of a shard: the replicated book.
 //!
-//! **Stamps.** The leader proposes its clock with each entry batch; the book takes the proposal only if it is ahead of
-//! its own clock by enough, and goes on from its own clock otherwise. So stamps rise along the log whatever leaders'
-//! clocks say, and every replica stamps alike.
+//! **Timestamps.** The leader proposes its clock with each entry batch. The book only adopts the proposal if
+//! it is far enough ahead of its own clock, and otherwise continues from its own. Timestamps therefore
+//! increase along the log regardless of leaders' clocks, and are identical on every replica.
 //!
-//! **A command that fails an assertion** ends the machine: what it left half changed is not read again. See `passed_over.rs`.
+//! **A command that fails an assertion** stops the state machine, and its partly changed state is never read
+//! again. See `passed_over.rs`.
 //!
-//! Sealing and checkpoints are written by workers beside the machine (`machine/sealer.rs`, `machine/checkpoint_writer.rs`). On a full
-//! disk they wait for room, and reads go on.
+//! Background workers seal chunks and write checkpoints (`machine/sealer.rs`,
+//! `machine/checkpoint_writer.rs`). On a full disk they wait for space while reads continue.
 
 mod checkpoint_writer;
 pub(crate) mod followed;
@@ -48,69 +49,69 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use tokio::sync::watch;
 use zerocopy::{FromBytes, IntoBytes};
 
-/// The table of a checkpoint whose one page begins with the time that was proposed to the shard last, the latest log time, and where the
-/// shard is in a log that it follows; from the second behaviour on.
+/// The checkpoint table whose single page starts with the shard's last proposed time, the latest log time,
+/// and its position in a followed log. Present from behaviour version 2.
 const TIME_TABLE: u16 = 258;
 pub(crate) const TIME_PAGE: PageId = PageId { table: TIME_TABLE, page: 0 };
 
-/// The table of a checkpoint that has the grants at its place of the log; from the third behaviour on.
+/// The checkpoint table with the grants at the checkpoint's log position. Present from behaviour version 3.
 const GRANTS_TABLE: u16 = 259;
 
-/// The table of a checkpoint that names who asked for the payments to other shards that are open; from the fifth behaviour on.
+/// The checkpoint table with the initiators of open cross-shard payments. Present from behaviour version 5.
 const INITIATORS_TABLE: u16 = 260;
 
-/// Where a shard's books lie among a node's data.
+/// Returns a shard's directory within the node's data directory.
 pub(crate) fn shard_dir(group: u32) -> PathBuf {
     PathBuf::from("shards").join(group.to_string())
 }
 
-/// Looks at a shard once, on the machine's thread.
+/// A one-off read of a shard, run on the state machine's thread.
 type MachineRead = Box<dyn FnOnce(&ShardMachine) + Send>;
 
-/// See the module.
+/// The replicated state machine of one shard.
 pub struct ShardMachine {
     executor: Executor,
     number: u32,
-    /// The newest behaviour that this binary knows.
+    /// The newest behaviour version that this binary supports.
     behaviour_max: u16,
     shard_folder: ShardDir,
     books: ShardLedger,
     board: Arc<OutcomeBoard>,
     sealer: Sealer,
     checkpoint_writer: CheckpointWriter,
-    /// The room that its workers wait for; closed with the machine.
+    /// The disk space handle that its workers wait on. Closed when the state machine is dropped.
     disk_space: DiskSpace,
-    /// The checkpoint in force, and its mark.
+    /// The current durable checkpoint and its log position.
     current_checkpoint: Arc<Generation>,
     meta: SnapshotMark,
-    /// What the checkpoint in force has of money between shards, and the one that is being written.
+    /// The cross-shard balances in the current checkpoint and in the one being written.
     cuts: [Arc<PictureCut>; 2],
     clearing: ClearingSlots,
-    /// The checkpoint that a backup waits for.
+    /// The checkpoint that a backup is waiting for.
     backup_request: Option<CheckpointRequest>,
-    /// The last entry that was applied, and who wants to look behind which one.
+    /// The last applied entry, and the reads scheduled to run after given entries.
     last_applied: u64,
     scheduled_reads: Vec<(u64, MachineRead)>,
-    /// The log's bytes lie anywhere; the book wants records where the processor likes them.
+    /// A scratch buffer. Log bytes are unaligned, but the book needs aligned records.
     aligned: Vec<u128>,
-    /// When the next pending transfer lapses; read by the proposer, which lets time pass.
+    /// The expiry time of the next pending transfer. The proposer reads it to advance time.
     next_expiry: Arc<AtomicU64>,
     witness: Option<Arc<dyn ApplyObserver>>,
     repairer: Option<Repairer>,
-    /// Commands that failed, here or elsewhere.
+    /// Commands that failed on this or another replica.
     failures: ShardFailures,
-    /// Whether a command has failed here: the books are not what any log says.
+    /// Whether a command has failed here, so that the ledger no longer matches any log.
     is_poisoned: bool,
-    /// The latest log time of an entry that was applied, and all that its node knows.
+    /// The latest log time of any applied entry, and the latest known to the node.
     latest_log_time: u64,
     log_time: LogTime,
-    /// The last entry that it has of a log that it follows; none where it serves by itself.
+    /// The last applied entry of the followed log, or `None` if the shard is not a standby.
     followed: Option<u64>,
 }
 
 impl ShardMachine {
-    /// The shard as its last checkpoint has it, or an empty one, for a binary that `knows` so much; `room` is that of the
-    /// node's disk.
+    /// Opens the shard from its last checkpoint, or empty if there is none. `behaviour_max` is the newest
+    /// behaviour version of this binary, and `disk_space` is the node's disk space handle.
     pub fn open(
         number: u32,
         behaviour_max: u16,
@@ -177,11 +178,11 @@ impl ShardMachine {
         Ok(machine)
     }
 
-    /// The same, with somebody who looks on.
+    /// Sets an observer.
     #[must_use]
     pub fn with_witness(mut self, witness: Option<Arc<dyn ApplyObserver>>) -> Self {
         let copied = self.books.slot_ownership().filter(|slot_ownership| slot_ownership.shard != self.number);
-        // An early copy has no place in a log: another one will take its place.
+        // An early copy has no log position and will be replaced by another one.
         if let (Some(witness), Some(slot_ownership), Some(_)) = (&witness, copied, self.meta.position) {
             witness.on_copy(self.number, slot_ownership.shard, self.books.shard().applied().get());
         }
@@ -189,7 +190,7 @@ impl ShardMachine {
         self
     }
 
-    /// The same, on a node that knows of log times.
+    /// Attaches the node's log time.
     #[must_use]
     pub(crate) fn with_log_time(mut self, log_time: LogTime) -> Self {
         log_time.observe(self.latest_log_time);
@@ -197,7 +198,7 @@ impl ShardMachine {
         self
     }
 
-    /// The same, on a node that knows at which commands this shard's members fail.
+    /// Attaches the node's record of the commands that fail on this shard's replicas.
     #[must_use]
     pub(crate) fn with_failures(mut self, failures: ShardFailures) -> Self {
         failures.clear_failure();
@@ -205,7 +206,7 @@ impl ShardMachine {
         self
     }
 
-    /// The same, with somebody who repairs history that a command needs.
+    /// Sets the repairer for corrupt history that a command needs.
     #[must_use]
     pub fn with_repairer(mut self, repairer: Option<Repairer>) -> Self {
         self.books.shard_mut().set_repairer(repairer.clone());
@@ -213,28 +214,28 @@ impl ShardMachine {
         self
     }
 
-    /// When the next pending transfer lapses, kept true.
+    /// Returns a live view of the next pending transfer's expiry time.
     pub fn next_expiry(&self) -> Arc<AtomicU64> {
         self.next_expiry.clone()
     }
 
-    /// Where it is told what waits for a step between shards, and what became of it.
+    /// Returns the board on which pending cross-shard steps and their outcomes are published.
     pub fn board(&self) -> Arc<OutcomeBoard> {
         self.board.clone()
     }
 
-    /// The shard, to be read.
+    /// Returns the shard for reading.
     pub fn shard(&self) -> &Shard {
         self.books.shard()
     }
 
-    /// The shard with what is on its way to others, to be read.
+    /// Returns the shard together with its in-flight cross-shard transfers, for reading.
     pub fn books(&self) -> &ShardLedger {
         &self.books
     }
 
     fn publish(&self) {
-        // Where a log is followed, its entries say when something lapses.
+        // On a standby, the followed log's entries drive expiry.
         let next = self.books.next_expiry().filter(|_| self.followed.is_none());
         self.next_expiry.store(next.unwrap_or(u64::MAX), Ordering::Relaxed);
         self.board.publish(self.books.cross_shard_transfers());
@@ -256,7 +257,7 @@ impl ShardMachine {
         Ok(response)
     }
 
-    /// Applies an entry's commands, and says at which it is.
+    /// Applies an entry's commands, tracking the index of the current one in `command_index`.
     fn apply_commands(
         &mut self,
         (entry, timestamp): (u64, u64),
@@ -284,7 +285,7 @@ impl ShardMachine {
         Ok(packed)
     }
 
-    /// After a command has failed an assertion.
+    /// Handles a command that failed an assertion.
     fn fail(
         &mut self,
         entry: u64,
@@ -313,8 +314,8 @@ impl ShardMachine {
         Ok(())
     }
 
-    /// Lets somebody look at the books as they are behind an entry, before the next one is applied; `false` where that is
-    /// over. All members see the same then.
+    /// Schedules a read of the ledger right after entry `index`, before the next one is applied, so that all
+    /// replicas see the same state. Returns `false` if that point has passed.
     pub(crate) fn read_after(&mut self, index: u64, read: MachineRead) -> bool {
         let is_upcoming = index >= self.last_applied;
         if is_upcoming {
@@ -323,13 +324,14 @@ impl ShardMachine {
         is_upcoming
     }
 
-    /// What the books have of money between shards.
+    /// Returns the ledger's cross-shard balances.
     pub(crate) fn cut(&mut self) -> PictureCut {
         self.clearing.update(&self.books);
         self.clearing.cut(&self.books)
     }
 
-    /// For a backup: asks for the next checkpoint that holds the log up to `from`, or the one in force.
+    /// Requests a checkpoint for a backup that covers the log up to `from`: the current one if it does,
+    /// otherwise the next.
     pub(crate) fn request_checkpoint(&mut self, from: u64) -> io::Result<watch::Receiver<Stage>> {
         let (mut backup_request, stage) = CheckpointRequest::new(from);
         if self.current_checkpoint.number() > 0 {
@@ -343,7 +345,7 @@ impl ShardMachine {
         Ok(stage)
     }
 
-    /// The checkpoint in force, with the segments that it stands on.
+    /// Returns the current checkpoint together with the segments that it depends on.
     fn snapshot(&self) -> io::Result<Snapshot> {
         let journal = self.books.shard().journal().clone();
         let header = CheckpointHeader::read_from_prefix(self.current_checkpoint.header());
@@ -363,7 +365,7 @@ impl Drop for ShardMachine {
     }
 }
 
-/// The books as a checkpoint has them.
+/// Restores the ledger from a checkpoint.
 pub(crate) fn read_books(
     number: u32,
     behaviour_max: u16,
@@ -400,12 +402,13 @@ pub(crate) fn read_books(
         .with_grants(grants.unwrap_or_default()))
 }
 
-/// The latest log time in a checkpoint's [`TIME_PAGE`].
+/// Returns the latest log time in a checkpoint's [`TIME_PAGE`].
 pub(crate) fn log_time_in(page: &[u8]) -> u64 {
     page.get(8..).and_then(<[u8]>::first_chunk).map_or(0, |time| u64::from_le_bytes(*time))
 }
 
-/// The mark follows the book's header in a checkpoint: 1 byte whether there is a place, term, index, membership.
+/// Writes the log position after the book's header in a checkpoint: a one-byte presence flag, the term, the
+/// index and the membership.
 fn write_meta(bytes: &mut Vec<u8>, meta: &SnapshotMark) {
     bytes.push(u8::from(meta.position.is_some()));
     let position = meta.position.unwrap_or_default();
@@ -420,7 +423,7 @@ fn write_meta(bytes: &mut Vec<u8>, meta: &SnapshotMark) {
     bytes.extend_from_slice(&meta.membership);
 }
 
-/// Puts another mark in the place of a checkpoint's.
+/// Replaces the log position in a checkpoint header.
 pub(crate) fn set_meta(header: &mut Vec<u8>, meta: &SnapshotMark) -> io::Result<()> {
     if header.len() < size_of::<CheckpointHeader>() {
         return Err(io::Error::other("the checkpoint's header is too short"));
@@ -430,7 +433,7 @@ pub(crate) fn set_meta(header: &mut Vec<u8>, meta: &SnapshotMark) -> io::Result<
     Ok(())
 }
 
-/// The mark in a checkpoint's header.
+/// Reads the log position from a checkpoint header.
 pub(crate) fn read_meta(header: &[u8]) -> io::Result<SnapshotMark> {
     if header.is_empty() {
         return Ok(SnapshotMark::default());
@@ -444,7 +447,8 @@ pub(crate) fn read_meta(header: &[u8]) -> io::Result<SnapshotMark> {
     Ok(SnapshotMark { position: (*present == 1).then_some(position), membership: Bytes::copy_from_slice(membership) })
 }
 
-/// Whether a planted bug passes over this command: one payment that the payer cannot make.
+/// Returns whether an injected bug skips this command, which must be a single payment with insufficient
+/// funds.
 #[cfg(feature = "planted")]
 fn injected_bug_skips(command: &PackedCommand, shard: &Shard) -> bool {
     use crate::shard::kind;
@@ -546,7 +550,7 @@ impl StateMachine for ShardMachine {
         if self.is_poisoned {
             return Err(io::Error::other("a command has failed, and left the books half changed"));
         }
-        // A checkpoint waits for chunks that are being sealed; a fault of that would otherwise not be heard.
+        // A checkpoint waits for chunks to be sealed, so a sealing error would otherwise go unnoticed.
         self.release_sealed_chunks()?;
         Ok(match self.checkpoint_writer.step(self.books.shard_mut())? {
             CheckpointStep::More => Checkpoint::InProgress,

@@ -1,8 +1,9 @@
-//! Who belongs to a group: what its leader is asked about that, and the next step from what is to what is wanted.
+//! Group membership: the requests that a group's leader handles, and the next step from the current to the
+//! desired membership.
 //!
-//! A new member first gets the log, without a vote. When it has answered and has nearly all of it, it votes; only then the old ones
-//! leave, and a leader that is to leave hands over before. So a group never has fewer members with all entries than
-//! it had before.
+//! A new replica first joins as a learner. Once it has responded and nearly caught up, it becomes a voter.
+//! Only then do the old replicas leave, and a departing leader transfers leadership first. A group therefore
+//! never has fewer up-to-date replicas than before.
 
 use crate::peer_request::MembershipRequest;
 use crate::error::ServeError;
@@ -13,10 +14,10 @@ use fen_raft::{GroupId, GroupStatus, Peer, ReplicationGroup, StateMachine};
 use prost::Message;
 use std::collections::BTreeSet;
 
-/// So many entries behind, a member has caught up.
+/// The maximum lag, in entries, at which a replica counts as caught up.
 const CAUGHT_UP_LAG_MAX: u64 = 64;
 
-/// Answers what a group's leader is asked about its members.
+/// Handles a membership request on a group's leader.
 pub(crate) async fn serve<M: StateMachine>(
     group: &ReplicationGroup<M>,
     request: MembershipRequest,
@@ -41,7 +42,7 @@ pub(crate) async fn serve<M: StateMachine>(
     Ok(Bytes::new())
 }
 
-/// A group's standing as its message.
+/// Converts a group's status to its wire message.
 pub(crate) fn status_message(id: GroupId, status: &GroupStatus) -> wire::GroupStatus {
     let numbers = |nodes: &BTreeSet<NodeId>| nodes.iter().map(|node| node.0).collect();
     wire::GroupStatus {
@@ -68,29 +69,29 @@ pub(crate) fn status_message(id: GroupId, status: &GroupStatus) -> wire::GroupSt
     }
 }
 
-/// What to do next for a group.
+/// The next membership step for a group.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum MembershipStep {
-    /// It is as wanted.
+    /// The membership is as desired.
     Done,
-    /// A node that shall vote is no member yet.
+    /// A node must first be added as a learner.
     AddLearner(u64),
-    /// A new member lacks entries.
+    /// A new replica is still catching up.
     Wait {
-        /// Which.
+        /// The replica's node.
         node: u64,
-        /// How many; unknown before it has answered.
+        /// Its lag in entries, or `None` before it has responded.
         entries: Option<u64>,
     },
-    /// These vote from now on.
+    /// These nodes become the voters.
     SetVoters(Vec<u64>),
-    /// The leader shall leave; this one takes over.
+    /// The leader is to leave, so leadership is transferred to this node.
     TransferLeadership(u64),
-    /// These get the log and shall not.
+    /// These learners are removed.
     RemoveLearners(Vec<u64>),
 }
 
-/// The next step from what is to what is wanted: these voters, and these others who get the log without a vote.
+/// Returns the next step towards the desired voters and learners.
 pub(crate) fn next_step(current: &wire::GroupStatus, desired: &[u64], learners: &[u64]) -> MembershipStep {
     let desired: BTreeSet<u64> = desired.iter().copied().collect();
     let voters: BTreeSet<u64> = current.voters.iter().copied().collect();
@@ -102,7 +103,7 @@ pub(crate) fn next_step(current: &wire::GroupStatus, desired: &[u64], learners: 
         return MembershipStep::AddLearner(*missing);
     }
     for node in desired.difference(&voters) {
-        // Where the log is short, one that never answered lacks little, too.
+        // With a short log, even a replica that never responded has a small lag.
         let lag = current.lags.iter().find(|lag| lag.node == *node && !lag.is_unheard).map(|lag| lag.entries);
         if lag.is_none_or(|entries| entries > CAUGHT_UP_LAG_MAX) {
             return MembershipStep::Wait { node: *node, entries: lag };
@@ -127,7 +128,7 @@ pub(crate) fn next_step(current: &wire::GroupStatus, desired: &[u64], learners: 
 }
 
 impl MembershipStep {
-    /// In words, for who watches; nothing where nothing is to be done.
+    /// Describes the step for status output. Returns `None` if there is nothing to do.
     pub(crate) fn describe(&self, group: GroupId) -> Option<String> {
         let name =
             if group == GroupId::DIRECTORY { "directory".to_owned() } else { format!("shard {}", group.0) };
@@ -149,7 +150,7 @@ impl MembershipStep {
 mod tests {
     use super::*;
 
-    /// Takes every step as a group would, until nothing is left; the voters after each change.
+    /// Applies steps as a group would until none is left. Returns the voters after each change.
     fn converge(current: wire::GroupStatus, desired: &[u64]) -> Vec<Vec<u64>> {
         converge_with_learners(current, desired, &[])
     }
@@ -199,12 +200,12 @@ mod tests {
         assert_eq!(converge(group(1, &[1, 2, 3]), &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
         assert_eq!(converge(group(1, &[1]), &[2]), [vec![1, 2], vec![2]]);
         assert_eq!(converge(group(1, &[1, 2, 3]), &[3, 2, 1]), Vec::<Vec<u64>>::new());
-        // A member that was invited and is not wanted any more goes; one that only reads stays.
+        // A learner that is no longer desired is removed; a desired one stays.
         let mut with_surplus = group(1, &[1, 2, 3]);
         with_surplus.learners = vec![5, 6];
         assert_eq!(converge_with_learners(with_surplus, &[1, 2, 3], &[6]), Vec::<Vec<u64>>::new());
         assert_eq!(converge_with_learners(group(1, &[1]), &[1], &[2]), Vec::<Vec<u64>>::new());
-        // Stopped half-way, it goes on from there: 4 is invited already, then voted in already.
+        // An interrupted change resumes: first with node 4 already a learner, then with it already a voter.
         let mut interrupted = group(1, &[1, 2, 3]);
         interrupted.learners = vec![4];
         interrupted.lags = vec![wire::Lag { node: 4, entries: 5, is_unheard: false, is_silent: false }];

@@ -1,8 +1,9 @@
-//! Ids of loans, receivables and credit decisions that a shard's leader is about to put into its log. They are unique in the cluster, so other shards ask about
-//! them: `node/router/unique_ids.rs` has the protocol.
+//! The ids of loans, receivables and credit decisions that a shard's leader is about to append to its log.
+//! They must be unique in the cluster, so other shards query them; the protocol is in
+//! `node/router/unique_ids.rs`.
 //!
-//! **Invariant.** An id is announced from before other shards are asked until its command is applied, or this node leads no more. Announcements are
-//! in the leader's memory alone.
+//! **Invariant.** An id is announced from before the other shards are queried until its command is applied or
+//! this node loses leadership. Announcements exist only in the leader's memory.
 
 use crate::entry_batch::PackedCommand;
 use crate::shard::kind;
@@ -16,7 +17,7 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// What an id names.
+/// The kind of entity that an id identifies.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum IdKind {
     Loan,
@@ -24,11 +25,12 @@ pub(crate) enum IdKind {
     Decision,
 }
 
-/// An id, and what it is to name.
+/// A new id with its kind.
 pub(crate) type NewId = (IdKind, u128);
 
 impl IdKind {
-    /// Whether a book has one of this id, or had it until its customer went to another shard.
+    /// Returns whether a book has an entity with this id, or had one until its customer moved to another
+    /// shard.
     pub(crate) fn exists_in(self, book: &Book, id: u128) -> bool {
         match self {
             Self::Loan => book.loans().whose(id, book.accounts()).is_some(),
@@ -38,12 +40,12 @@ impl IdKind {
     }
 }
 
-/// What a shard says of some ids: the worst that holds for one of them. Between nodes it is this one byte.
+/// A shard's most restrictive state among a set of ids. It is sent between nodes as this one byte.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub(crate) enum IdState {
     Free = 0,
-    /// Its leader is about to take it, and may yet give it up.
+    /// The shard's leader is about to use the id, but may still release it.
     Announced = 1,
     Taken = 2,
 }
@@ -54,24 +56,24 @@ impl IdState {
     }
 }
 
-/// The id of the loan that an order makes, unless that is there already.
+/// Returns the id of the loan that a command creates if it does not exist yet.
 pub(crate) fn opened_loan(order: &LoanOrder) -> Option<u128> {
     matches!(order.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_)).then_some(order.loan_id)
 }
 
-/// The id of the receivable that an order confirms.
+/// Returns the id of the receivable that a command confirms.
 pub(crate) fn confirmed_receivable(order: &AgreementOrder) -> Option<u128> {
     let AgreementAction::Receivable(receivable) = &order.act else { return None };
     matches!(receivable.act, ReceivableAction::Confirm { .. }).then_some(receivable.receivable_id)
 }
 
-/// The id of the decision that an order records.
+/// Returns the id of the decision that a command records.
 pub(crate) fn recorded_decision(order: &AgreementOrder) -> Option<u128> {
     let AgreementAction::Decide(decision) = &order.act else { return None };
     Some(decision.id)
 }
 
-/// What a command may make.
+/// Returns the ids that a command may create.
 pub(crate) fn created_by(command: &PackedCommand) -> Vec<NewId> {
     let loan = |order: &LoanOrder| opened_loan(order).map(|id| (IdKind::Loan, id));
     let from_agreement = |order: &AgreementOrder| {
@@ -94,11 +96,11 @@ pub(crate) fn created_by(command: &PackedCommand) -> Vec<NewId> {
     }
 }
 
-/// The ids that are announced on one shard, each with how often. Cheap to clone.
+/// The reference-counted ids announced on one shard. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct AnnouncedIds(Arc<Mutex<BTreeMap<NewId, usize>>>);
 
-/// Keeps ids announced until it is dropped.
+/// A guard that keeps ids announced until it is dropped.
 pub(crate) struct Announcement {
     announced: AnnouncedIds,
     ids: Vec<NewId>,

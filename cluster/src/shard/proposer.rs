@@ -1,8 +1,9 @@
-//! The proposer of one shard on one node: gathers commands into entry batches and proposes them.
+//! The proposer of one shard on one node: collects commands into entry batches and proposes them.
 //!
-//! While a few entry batches are on their way, whatever comes in waits and goes together with the next one, and a small entry batch
-//! waits a moment for those who were [just answered](BatchingDelay): a lone client never waits, and a crowd shares its round
-//! trips. What waits is bounded; past that the answer is `Busy`, at once.
+//! While a few entry batches are in flight, incoming commands queue up and go into the next one. A small
+//! entry batch also waits briefly for clients that [just got a response](BatchingDelay). A single client
+//! therefore never waits, and many clients share their round trips. The queue is bounded; when it is full,
+//! the response is an immediate `Busy`.
 
 mod check;
 
@@ -35,50 +36,52 @@ use std::time::Duration;
 use tokio::sync::{Notify, OwnedRwLockReadGuard, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 
-/// Commands that may wait for an entry batch.
+/// Maximum number of commands queued for an entry batch.
 const QUEUE_COMMANDS_MAX: usize = 1_024;
-/// Bytes of commands that may wait or be on their way, in KiB.
+/// Maximum size of queued and in-flight commands, in KiB.
 const PENDING_KIB_MAX: usize = 64 << 10;
-/// Entry batches on their way at once.
+/// Maximum number of entry batches in flight.
 const ENTRY_BATCHES_MAX: usize = 4;
-/// Commands below this wait for the entry batch of small ones that is on its way: an entry batch costs the same whatever it holds, so
-/// a few full ones cost less than many that hold little. They wait for one commit at most.
+/// Batches below this size wait for the small entry batch that is in flight. An entry batch has a fixed cost,
+/// so a few full ones are cheaper than many small ones. They wait for at most one commit.
 const SMALL_BYTES: usize = 64 << 10;
-/// How late a leader sees that something has lapsed.
+/// Maximum delay before a leader notices an expiry.
 const PULSE_INTERVAL_MIN: Duration = Duration::from_millis(100);
-/// Reservations last for a second at least, so that none lapses that was not known so long before.
+/// Maximum sleep between expiry checks. Reservations last at least a second, so every expiry is known this
+/// far in advance.
 const PULSE_INTERVAL_MAX: Duration = Duration::from_secs(1);
 
-/// How long a snapshot is kept that nobody asks for any more: it keeps pages on disk.
+/// How long an unused snapshot is retained. It pins pages on disk.
 const SNAPSHOT_RETENTION: Duration = Duration::from_mins(1);
 
 type RetainedSnapshot = Arc<Mutex<Option<(Instant, StateSnapshot)>>>;
 
 struct QueuedCommand {
     command: PackedCommand,
-    /// The principal who asks, for history.
+    /// The calling principal, recorded in history.
     principal: Option<LoggedIdentity>,
     waiter: Waiter,
 }
 
 impl QueuedCommand {
-    /// Who has given up asks again. To do it for nobody would keep the next ones waiting until they give up, too.
+    /// Returns whether the caller has timed out. Such a caller retries, and executing its abandoned command
+    /// would delay the following ones until they time out too.
     fn is_abandoned(&self) -> bool {
         self.waiter.reply.is_closed()
     }
 }
 
-/// Who waits for an answer, and the room that the command takes until then.
+/// The caller waiting for a response, and the resources that its command holds until then.
 struct Waiter {
     reply: oneshot::Sender<Result<Bytes, ServeError>>,
     _memory_permit: Option<OwnedSemaphorePermit>,
-    /// While a backup's snapshot is taken, no step that another shard asks for is.
+    /// Ensures that no cross-shard step is applied while a backup's snapshot is being taken.
     _step_guard: Option<OwnedRwLockReadGuard<()>>,
-    /// Other shards leave these ids alone, also where the caller has gone.
+    /// Keeps these ids reserved against other shards, even if the caller has gone.
     _new_ids: Option<Announcement>,
 }
 
-/// See the module. Cheap to clone.
+/// Batches and proposes a shard's commands; see the module documentation. Cheap to clone.
 #[derive(Clone)]
 pub struct Proposer {
     group: ReplicationGroup<ShardMachine>,
@@ -91,21 +94,21 @@ pub struct Proposer {
     lookup: Option<Arc<Lookup>>,
     disk: DiskSpace,
     node: NodeId,
-    /// The node's data, where it lies on a disk of the machine's own.
+    /// The node's data directory, if it is on a real local disk.
     data_dir: Option<PathBuf>,
-    /// The snapshot that another member repairs its books from.
+    /// The snapshot from which another replica is repairing its ledger state.
     retained_snapshot: RetainedSnapshot,
     audit_cache: AuditCache,
     snapshot_leader: SnapshotLeader,
     tally: ClearingTally,
     announced: AnnouncedIds,
     repair_signal: Arc<Notify>,
-    /// Commands that are known to fail are not proposed again.
+    /// Used to avoid proposing commands that are known to fail.
     failures: ShardFailures,
 }
 
 impl Proposer {
-    /// Opens the counter; it closes when the last clone is gone.
+    /// Starts the proposer, which stops when the last clone is dropped.
     pub fn start(
         group: ReplicationGroup<ShardMachine>,
         next_expiry: Arc<AtomicU64>,
@@ -149,54 +152,55 @@ impl Proposer {
         proposer
     }
 
-    /// Where this shard's archive of old history lies, and where it is to lie below another folder.
+    /// Returns the current path of this shard's history archive, and its path under another directory.
     pub(crate) fn archive_paths(&self, dir: &Path) -> Option<(PathBuf, PathBuf)> {
         let group = self.group.id().0;
         let current = self.data_dir.as_ref()?.join(shard_dir(group)).join("journal").join("archive");
         Some((current, dir.join(format!("node-{}", self.node.0)).join(format!("shard-{group}"))))
     }
 
-    /// The same, on a node that knows at which commands this shard's members fail.
+    /// Makes the proposer reject commands that are known to fail on this shard's replicas.
     #[must_use]
     pub(crate) fn with_failures(self, failures: ShardFailures) -> Self {
         Self { failures, ..self }
     }
 
-    /// Whether both are clones of one.
+    /// Returns whether both are clones of the same proposer.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.memory_budget, &other.memory_budget)
     }
 
-    /// The group behind it.
+    /// Returns the shard's replication group.
     pub fn group(&self) -> &ReplicationGroup<ShardMachine> {
         &self.group
     }
 
-    /// What the machine tells of transfers between shards.
+    /// Returns the outcomes of cross-shard transfers that the state machine reports.
     pub(crate) fn outcomes(&self) -> &OutcomeBoard {
         &self.outcomes
     }
 
-    /// How many transfers between shards have begun here and not come to their end.
+    /// Returns the number of cross-shard transfers that started here and have not finished.
     pub fn open_cross_shard_transfers(&self) -> usize {
         self.outcomes.open()
     }
 
-    /// Memory that waiting commands take, in KiB.
+    /// Returns the memory used by pending commands, in KiB.
     pub(crate) fn waiting_kib(&self) -> u64 {
         PENDING_KIB_MAX.saturating_sub(self.memory_budget.available_permits()) as u64
     }
 
-    /// Commands that wait for an entry batch.
+    /// Returns the number of commands queued for an entry batch.
     pub(crate) fn waiting_commands(&self) -> u64 {
         QUEUE_COMMANDS_MAX.saturating_sub(self.queue.capacity()) as u64
     }
 
-    /// What has lapsed by now is released before anybody looks.
+    /// Releases expired reservations before a read.
     pub(crate) async fn release_expired(&self) -> Result<(), ServeError> {
         if self.next_expiry.load(Ordering::Relaxed) <= self.clock.now() {
             match self.submit(PackedCommand { kind: kind::PULSE, body: Bytes::new() }).await {
-                // Nothing is written on a full disk, not even that time has passed; what there is can be read.
+                // A full disk accepts no writes, not even a clock pulse, but the existing state can still be
+                // read.
                 Ok(_) | Err(ServeError::DiskFull(_)) => {}
                 Err(error) => return Err(error),
             }
@@ -204,17 +208,17 @@ impl Proposer {
         Ok(())
     }
 
-    /// Whether the disk is full: then nothing is written, not even a vote.
+    /// Returns whether the disk is full, in which case nothing is written, not even a vote.
     pub(crate) fn is_disk_full(&self) -> bool {
         self.disk.has_waiters()
     }
 
-    /// Puts a command into the log; answers when it is applied, with what the book answered.
+    /// Appends a command to the log and returns the book's result once it is applied.
     pub async fn submit(&self, command: PackedCommand) -> Result<Bytes, ServeError> {
         self.submit_announced(command, None).await
     }
 
-    /// The same for one that takes ids which are unique in the cluster.
+    /// Submits a command that uses ids which must be unique in the cluster.
     pub(crate) async fn submit_announced(
         &self,
         command: PackedCommand,
@@ -224,7 +228,7 @@ impl Proposer {
         if let Some(reason) = self.failures.rejection_reason(&command) {
             return Err(ServeError::Rejected(reason));
         }
-        // Nobody asks for time to pass.
+        // A clock pulse has no caller.
         let principal =
             Caller::current().filter(|_| command.kind != kind::PULSE).and_then(|caller| caller.logged_identity());
         if principal.is_some() && command.body.len() > BODY_BYTES_MAX - CALLER_BYTES_MAX {
@@ -248,7 +252,8 @@ impl Proposer {
                 let response = receiver.await;
                 let response =
                     response.map_err(|_| ServeError::Unavailable("the shard has stopped".to_owned()))??;
-                // Who is on the way to another shard is found there in a moment, and grants come in a moment.
+                // Retryable: a customer who is moving will shortly be found on the other shard, and missing
+                // grants will shortly arrive.
                 if &response[..] == WRONG_SHARD {
                     return Err(ServeError::Busy);
                 }
@@ -261,52 +266,52 @@ impl Proposer {
         }
     }
 
-    /// The shard's secondary indexes, where it keeps some.
+    /// Returns the shard's secondary indexes, if it has any.
     pub(crate) fn lookup(&self) -> Option<Arc<Lookup>> {
         self.lookup.clone()
     }
 
-    /// Who takes snapshots of it for backups.
+    /// Returns the coordinator of this shard's backup snapshots.
     pub(crate) fn snapshot_leader(&self) -> &SnapshotLeader {
         &self.snapshot_leader
     }
 
-    /// How far money between shards was added up here.
+    /// Returns the running totals of cross-shard transfers on this replica.
     pub(crate) fn tally(&self) -> &ClearingTally {
         &self.tally
     }
 
-    /// The ids that this node is about to take for the shard.
+    /// Returns the ids that this node is about to use on the shard.
     pub(crate) fn announced(&self) -> &AnnouncedIds {
         &self.announced
     }
 
-    /// Rung when something was found damaged, for the repair.
+    /// Returns the signal that wakes the repair task when corruption is found.
     pub(crate) fn repair_signal(&self) -> &Notify {
         &self.repair_signal
     }
 
-    /// What its clock shows.
+    /// Returns the current time of the proposer's clock.
     pub(crate) fn now(&self) -> u64 {
         self.clock.now()
     }
 
-    /// Who does its work.
+    /// Returns the executor for the proposer's work.
     pub(crate) fn executor(&self) -> &Executor {
         &self.executor
     }
 
-    /// Keeps a snapshot at hand for the member that asks for its pieces; one at a time, and not for ever.
+    /// Retains a snapshot for the replica that fetches its chunks. Only one is retained, for a limited time.
     pub(crate) fn retain_snapshot(&self, state_snapshot: StateSnapshot) {
         *self.retained_snapshot.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), state_snapshot));
     }
 
-    /// What this member has added up of its history.
+    /// Returns this replica's cached audit totals of its history.
     pub(crate) fn audit_cache(&self) -> &AuditCache {
         &self.audit_cache
     }
 
-    /// The snapshot that was lent last, if it is still asked for.
+    /// Returns the retained snapshot, if it is still in use, and extends its retention.
     pub(crate) fn retained_snapshot(&self) -> Option<StateSnapshot> {
         let mut retained_snapshot = self.retained_snapshot.lock().unwrap_or_else(PoisonError::into_inner);
         let (requested_at, state_snapshot) = retained_snapshot.as_mut()?;
@@ -314,7 +319,7 @@ impl Proposer {
         Some(state_snapshot.clone())
     }
 
-    /// Reads the sealed journal where it may wait for the disk.
+    /// Reads the sealed journal on a thread that may block on disk I/O.
     pub(crate) async fn read_journal<T: Send + 'static>(
         &self,
         read: impl FnOnce() -> Result<T, fen_ledger::LedgerError> + Send + 'static,
@@ -330,7 +335,7 @@ fn disk_full_error(node: NodeId) -> ServeError {
     ServeError::DiskFull(reason)
 }
 
-/// Fills entry batches from the queue and sends them off, a few at a time, until the queue is closed.
+/// Fills entry batches from the queue and proposes them, a few at a time, until the queue is closed.
 async fn run_batcher(
     group: ReplicationGroup<ShardMachine>,
     clock: Arc<dyn ProposalClock>,
@@ -347,12 +352,13 @@ async fn run_batcher(
                 None => return,
             },
         };
-        // Waiting here, not after packing, lets the entry batch fill while the earlier ones are on their way.
+        // Wait before packing, so that the entry batch fills up while earlier ones are in flight.
         let Ok(batch_permit) = in_flight.clone().acquire_owned().await else { return };
         if first.is_abandoned() {
             continue;
         }
-        // What was let in before the disk was full: the machine would wait for room to put it away, and reads behind it.
+        // Reject commands admitted before the disk filled up. Otherwise the state machine would block until
+        // it could store them, and reads would queue behind it.
         if disk.has_waiters() {
             drop(first.waiter.reply.send(Err(disk_full_error(node))));
             continue;
@@ -374,21 +380,21 @@ async fn run_batcher(
         let group = group.clone();
         tokio::spawn(async move {
             let result = group.propose(entry_batch).await.map_err(ServeError::from);
-            // Before they are told: from then on they may come back.
+            // Release the permits before responding, because clients may send their next command immediately.
             drop((batch_permit, small_permit));
             send_responses(result, waiters);
         });
     }
 }
 
-/// An entry batch that is being filled.
+/// An entry batch under construction.
 struct BatchBuilder {
     packer: Packer,
-    /// One for each command; nobody waits for an answer to who asks.
+    /// One slot per command. Caller markers have no waiter.
     waiters: Vec<Option<Waiter>>,
     clients: usize,
     bytes: usize,
-    /// Who asked for the last command.
+    /// The caller of the last command.
     principal: Option<LoggedIdentity>,
 }
 
@@ -411,7 +417,7 @@ impl BatchBuilder {
         self.clients += 1;
     }
 
-    /// Names who asks for the commands from here on, if it is somebody else.
+    /// Appends a marker that names the caller of the following commands, if the caller has changed.
     fn set_caller(&mut self, principal: Option<LoggedIdentity>) {
         if principal != self.principal {
             let body = principal.as_ref().map(LoggedIdentity::encode).unwrap_or_default();
@@ -421,13 +427,13 @@ impl BatchBuilder {
         }
     }
 
-    /// Whether there is room for a command, for who asks for it, and for the word that the entry ends.
+    /// Returns whether the command fits, together with its caller marker and the marker that ends the entry.
     fn fits(&self, queued: &QueuedCommand) -> bool {
         let overhead = if self.principal.is_none() && queued.principal.is_none() { 0 } else { CALLER_BYTES_MAX };
         self.packer.fits_with(queued.command.body.len() + overhead, if overhead == 0 { 0 } else { 2 })
     }
 
-    /// The entry's bytes, and who waits for its answers.
+    /// Returns the entry's bytes and the waiters for its responses.
     fn finish(mut self, log_time: u64) -> (Bytes, Vec<Option<Waiter>>) {
         self.set_caller(None);
         (self.packer.finish_at(log_time), self.waiters)
@@ -437,7 +443,7 @@ impl BatchBuilder {
         self.bytes < SMALL_BYTES
     }
 
-    /// Takes what waits; gives back what has no more room.
+    /// Drains the queue into the batch, and returns the first command that does not fit.
     fn drain(&mut self, queue: &mut mpsc::Receiver<QueuedCommand>) -> Option<QueuedCommand> {
         while let Ok(next) = queue.try_recv() {
             if !self.fits(&next) {
@@ -448,7 +454,8 @@ impl BatchBuilder {
         None
     }
 
-    /// The same, until as many are there as are expected, or it has grown large, or they don't come.
+    /// Drains the queue until the expected number of clients has arrived, the batch is no longer small, or
+    /// the batching delay expires.
     async fn drain_until(
         &mut self,
         queue: &mut mpsc::Receiver<QueuedCommand>,
@@ -478,7 +485,7 @@ fn send_responses(result: Result<fen_raft::MachineResponse, ServeError>, waiters
     match split {
         Ok(responses) => {
             for (response, waiter) in responses.into_iter().zip(waiters) {
-                // A client may have gone; what was posted stays posted.
+                // The client may have gone, but its command stays applied.
                 drop(waiter.map(|waiter| waiter.reply.send(Ok(response))));
             }
         }
@@ -490,7 +497,7 @@ fn send_responses(result: Result<fen_raft::MachineResponse, ServeError>, waiters
     }
 }
 
-/// Lets time pass in the book where nobody else does.
+/// Advances the book's clock when no other commands do.
 async fn pulse(
     queue: mpsc::WeakSender<QueuedCommand>,
     group: ReplicationGroup<ShardMachine>,
@@ -510,7 +517,7 @@ async fn pulse(
         if next_expiry.load(Ordering::Relaxed) <= clock.now() && group.status().is_leader && !disk.has_waiters() {
             let command = PackedCommand { kind: kind::PULSE, body: Bytes::new() };
             let (response, done) = oneshot::channel();
-            // A full queue lets time pass by itself.
+            // If the queue is full, its commands advance the clock anyway.
             if queue
                 .try_send(QueuedCommand {
                     command,

@@ -1,8 +1,8 @@
-//! What a shard answers without changing anything: from its leader, confirmed by a majority, or from any member as
-//! that one has it.
+//! Read-only queries of a shard, served either by its leader after quorum confirmation or by any replica from
+//! its local state.
 //!
-//! Records of the tail come from the book, on the machine's thread; sealed ones from the journal, on a thread that may wait
-//! for the disk.
+//! Records in the tail are read from the book on the state machine's thread. Sealed records are read from the
+//! journal on a thread that may block on disk I/O.
 
 mod audit;
 mod clearing;
@@ -40,29 +40,29 @@ use serde::Serialize;
 use std::collections::BTreeMap;
 use zerocopy::IntoBytes;
 
-/// The most ids in one look-up.
+/// Maximum number of ids per lookup.
 const IDS_MAX: usize = EVENTS_MAX;
 
-/// The most payments for receivables that are told at once.
+/// Maximum number of receivable payments returned at once.
 const PAYMENTS_MAX: usize = 1_024;
 
-/// Who answers a read.
+/// The replica that serves a read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum ReadFrom {
-    /// The leader, once a majority has confirmed that it leads: everything answered before the read is in it.
+    /// The leader, after a quorum confirms its leadership. The read is linearizable.
     Leader,
-    /// This member, as it is.
+    /// This replica, from its possibly stale state.
     Replica,
 }
 
-/// A shard's desk for reads.
+/// Serves the reads of one shard.
 struct ShardReader<'a> {
     proposer: &'a Proposer,
     from: ReadFrom,
 }
 
 impl Proposer {
-    /// Answers one question: commands and the leader's reads only where this node leads the shard.
+    /// Serves one request. Commands and leader reads succeed only if this node leads the shard.
     pub fn serve(&self, request: PeerRequest) -> BoxFuture<'_, Result<Bytes, ServeError>> {
         self.handle_request(request).boxed()
     }
@@ -91,7 +91,7 @@ impl Proposer {
             PeerRequest::Membership(membership_request) => membership::serve(self.group(), membership_request).await,
             PeerRequest::Snapshot(request) => self.snapshot_leader().serve(self.group(), request).await,
             PeerRequest::Read(read) => ShardReader { proposer: self, from: ReadFrom::Leader }.dispatch(read).await,
-            // Whether it has caught up, the router has seen to.
+            // The router has already made sure that the replica is caught up.
             PeerRequest::StaleRead(read) | PeerRequest::FollowerRead(read) => {
                 ShardReader { proposer: self, from: ReadFrom::Replica }.dispatch(read).await
             }
@@ -100,7 +100,8 @@ impl Proposer {
 }
 
 impl ShardReader<'_> {
-    /// Each boxed: one future that can be any of them is so large that it takes a fifth of the time in which this crate is compiled.
+    /// Dispatches a query. Each arm is boxed, because a single future covering all of them is so large that
+    /// it takes a fifth of this crate's compile time.
     fn dispatch(&self, read: ShardQuestion) -> BoxFuture<'_, Result<Bytes, ServeError>> {
         match read {
             ShardQuestion::Accounts(ids) => self.accounts(ids).boxed(),
@@ -156,7 +157,7 @@ impl ShardReader<'_> {
         }
     }
 
-    /// What is found at once, as its message.
+    /// Reads from the state machine and encodes the result as a protobuf message.
     async fn read_encoded<T: Message + 'static>(
         &self,
         read: impl FnOnce(&ShardMachine) -> T + Send + 'static,
@@ -206,7 +207,7 @@ impl ShardReader<'_> {
         let result =
             self.proposer.executor().run_blocking(self.proposer.snapshot_leader().reader(request)?).await.flatten();
         result.map(|chunk| encoded(&chunk)).map_err(|error| {
-            // Asking again brings no disk back.
+            // A missing file is permanent, so retrying does not help.
             if error.kind() == std::io::ErrorKind::NotFound {
                 ServeError::Rejected(error.to_string())
             } else {
@@ -220,7 +221,7 @@ impl ShardReader<'_> {
         let verdicts = self.read_state(move |machine| {
             let verdict = |id: &TransferId| {
                 let verdict = machine.books().leg_decision(*id, step_id(*id, Step::Leg))?;
-                // A verdict without an id: the leg never came.
+                // A decision with a zero id means that the leg never arrived.
                 let none = || LegDecision::new(TransferId::ZERO, CreateTransferStatus::Created, Amount::ZERO);
                 Ok(verdict.unwrap_or_else(none))
             };
@@ -244,7 +245,7 @@ impl ShardReader<'_> {
         })
     }
 
-    /// As [`ShardReader::look`], at books that answer for these accounts.
+    /// Like [`ShardReader::read_state`], but only if this shard serves the given accounts.
     async fn read_for_accounts<T: Send + 'static>(
         &self,
         accounts: Vec<AccountId>,
@@ -257,8 +258,8 @@ impl ShardReader<'_> {
         result.await?.ok_or(ServeError::Busy)
     }
 
-    /// Whether what was just read of an account is this shard's to tell: asked afterwards, as its customer may have gone in
-    /// the meantime.
+    /// Checks that this shard still serves an account. Called after a read, because the customer may have
+    /// moved during it.
     async fn check_still_served(&self, account: AccountId) -> Result<(), ServeError> {
         let is_served = self.proposer.group().read_local(move |machine| machine.books().serves_queries(&[account])).await?;
         if is_served { Ok(()) } else { Err(ServeError::Busy) }
@@ -284,7 +285,7 @@ impl ShardReader<'_> {
             let position = |id: &AccountId| {
                 let mut position = books.shard().book().position(*id)?;
                 position.account = books.account_view(position.account);
-                // Another shard tells of those that it decides.
+                // Omit reservations that another shard decides; that shard reports them.
                 let pendings = books.shard().book().pendings();
                 let is_decided_here = |id| pendings.get(id).is_some_and(|pending| pendings.decides(pending));
                 position.pendings.retain(|open| is_decided_here(open.id));
@@ -427,7 +428,8 @@ impl ShardReader<'_> {
 
     async fn id_state(&self, id_kind: IdKind, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids = decode_ids(&ids)?;
-        // First: what is announced no more by now is in the books, or never will be.
+        // Check announcements first: an id that is no longer announced is either in the ledger or never will
+        // be.
         let is_announced = self.proposer.announced().contains_any(id_kind, &ids);
         let is_taken =
             self.read_state(move |machine| ids.iter().any(|id| id_kind.exists_in(machine.shard().book(), *id)));
@@ -458,7 +460,8 @@ fn encoded(message: &impl Message) -> Bytes {
     Bytes::from(message.encode_to_vec())
 }
 
-/// Records as who looks at an account knows them: from payer to payee. The clearing accounts' own tell what lies in them.
+/// Converts records to the account holder's view, from payer to payee. For a clearing account, records are
+/// returned as stored.
 fn client_view(account: AccountId, mut records: Vec<Transfer>) -> Vec<Transfer> {
     if !is_clearing(account) {
         for record in &mut records {
@@ -473,7 +476,7 @@ fn transfer_list(transfers: &[Transfer]) -> wire::Transfers {
     wire::Transfers { found: transfers.iter().map(message).collect() }
 }
 
-/// Adds up every account of the shard, ledger by ledger.
+/// Sums all accounts of the shard, per ledger.
 fn totals(books: &ShardLedger) -> wire::TrialBalance {
     let mut ledgers: BTreeMap<u32, (LedgerTotals, u64)> = BTreeMap::new();
     for account in books.accounts() {

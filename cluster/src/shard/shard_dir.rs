@@ -1,13 +1,13 @@
-//! Where a shard's books lie on disk: its sealed journal, which only ever grows, and its checkpoint, in a folder that an
-//! snapshot from another member can take the place of, all at once.
+//! The on-disk layout of a shard: its append-only sealed journal, and its checkpoint, in a directory that a
+//! snapshot from another replica can replace atomically.
 //!
 //! ```text
 //! shards/<group>/journal
 //! shards/<group>/CURRENT            the number of the checkpoint's folder
 //! shards/<group>/<number>/checkpoint
 //! ```
-//! All members have the same journal, so a snapshot adds to it what is lacking. That it then reaches further than the
-//! checkpoint does no harm: so it is after every restart.
+//! All replicas have the same journal, so installing a snapshot only adds the missing segments. It is
+//! harmless if the journal then extends past the checkpoint, as it does after every restart.
 
 use fen_store::checkpoint::PageStore;
 use fen_store::disk::Disk;
@@ -17,25 +17,25 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use thiserror::Error;
 
-/// Bytes in a vault are not what was written: books of another member may take their place. Everything else that
-/// keeps a vault from being opened (a full or failing disk, rights, another release) is for the operator.
+/// Corruption in a shard directory, which can be repaired with another replica's data. Any other failure to
+/// open it (a full or failing disk, permissions, a different release) needs an operator.
 #[derive(Debug, Error)]
 #[error("{0}")]
 pub struct CorruptionError(String);
 
 impl CorruptionError {
-    /// As an error of the operating system's kind.
+    /// Wraps a corruption message in an I/O error.
     pub fn error(error: impl std::fmt::Display) -> io::Error {
         io::Error::new(io::ErrorKind::InvalidData, Self(error.to_string()))
     }
 
-    /// Whether an error is damage.
+    /// Returns whether an I/O error indicates corruption.
     pub fn is_corruption(error: &io::Error) -> bool {
         error.get_ref().and_then(|inner| inner.downcast_ref::<Self>()).is_some()
     }
 }
 
-/// See the module.
+/// The directory of one shard. See the module documentation.
 #[derive(Clone)]
 pub struct ShardDir {
     disk: Arc<dyn Disk>,
@@ -44,7 +44,7 @@ pub struct ShardDir {
 }
 
 impl ShardDir {
-    /// Opens the folder of one shard, or begins it.
+    /// Opens or creates the directory of one shard.
     pub fn open(disk: Arc<dyn Disk>, base: PathBuf) -> io::Result<Self> {
         disk.create_dir(&base)?;
         let mut shard_dir = Self { disk, base, number: 0 };
@@ -60,20 +60,20 @@ impl ShardDir {
         Ok(shard_dir)
     }
 
-    /// The disk that all paths are on.
+    /// Returns the disk that all paths refer to.
     pub fn disk(&self) -> &Arc<dyn Disk> {
         &self.disk
     }
 
-    /// An empty folder beside the one in force; the journal is shared.
+    /// Returns an empty checkpoint directory next to the active one. The journal is shared.
     pub fn successor(&self) -> io::Result<Self> {
         let next = Self { number: self.number + 1, ..self.clone() };
-        // An earlier attempt may have stopped half-way.
+        // An earlier attempt may have been interrupted.
         next.clear()?;
         Ok(next)
     }
 
-    /// Puts this folder in force and clears the one before.
+    /// Makes this directory the active one and clears the previous one.
     pub fn activate(&self, previous: &Self) -> io::Result<()> {
         let draft = self.base.join("CURRENT.draft");
         match self.disk.remove(&draft) {
@@ -92,7 +92,7 @@ impl ShardDir {
         self.base.join(self.number.to_string()).join("checkpoint")
     }
 
-    /// The checkpoint.
+    /// Opens the checkpoint store.
     pub fn store(&self) -> io::Result<PageStore> {
         let dir = self.checkpoint_dir();
         self.disk.create_dir(&dir)?;
@@ -100,13 +100,13 @@ impl ShardDir {
             .map_err(|error| if error.is_corruption() { CorruptionError::error(error) } else { io::Error::other(error) })
     }
 
-    /// The sealed journal.
+    /// Opens the sealed journal.
     pub fn journal(&self) -> io::Result<Journal> {
         Journal::open(self.disk.clone(), &self.base.join("journal"))
             .map_err(|error| if error.is_corruption() { CorruptionError::error(error) } else { io::Error::other(error) })
     }
 
-    /// Removes the checkpoint's files; the empty folder stays.
+    /// Removes the checkpoint's files, leaving the empty directory.
     fn clear(&self) -> io::Result<()> {
         let dir = self.checkpoint_dir();
         self.disk.create_dir(&dir)?;

@@ -1,14 +1,17 @@
-//! Commands at which a shard's members fail an assertion, and which of them are passed over.
+//! Commands that fail an assertion on a shard's replicas, and the list of those that are skipped.
 //!
-//! A member that fails stops there: what the panic left half changed is never read again. It says at which place of the log, and why. Where a
-//! majority failed alike, the directory lists the command (`directory/passed_over.rs`); then members open again from their checkpoints, and
-//! pass it over as all later readers of that log do. Of a day-end only the one loan or deposit is set aside. A step between shards is not taken,
-//! so its payment stays open until the payer's shard has it given up (`node/crossing_driver.rs`). Who fails alone stays stopped: its memory or its disk is at fault.
+//! A replica that fails stops at that command, so state left half-modified by the panic is never read again.
+//! It reports the log position and the reason. If a quorum fails identically, the cluster directory lists the
+//! command (`directory/passed_over.rs`); the replicas then reopen from their checkpoints and skip it, as does
+//! every later reader of that log. For an end-of-day command, only the failing loan or deposit is
+//! quarantined. A failing cross-shard step is not applied, so its payment stays open until the payer's shard
+//! aborts it (`node/crossing_driver.rs`). A replica that fails alone stays stopped, because its memory or
+//! disk is faulty.
 //!
-//! **Invariants.** A command is passed over by every member or by none: one that does not know the list yet fails, and waits for it. While
-//! nothing is listed, this costs a look at one word for each command.
+//! **Invariants.** A command is skipped by every replica or by none: a replica that does not have the list
+//! yet fails and waits for it. While the list is empty, the overhead is one atomic load per command.
 //!
-//! Who tells the directory, and opens members again: `node/failed_commands.rs` and `server.rs`.
+//! `node/failed_commands.rs` reports failures to the cluster directory, and `server.rs` reopens the replicas.
 
 use crate::entry_batch::PackedCommand;
 use crate::shard::cross_shard_transfer::steps;
@@ -23,37 +26,37 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
-/// The longest reason that is told.
+/// Maximum length of a reported reason.
 const REASON_BYTES_MAX: usize = 400;
 
-/// A command that failed, as members tell it and the directory lists it.
+/// A failed command, as reported by replicas and listed in the cluster directory.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct FailedCommand {
-    /// The entry of the shard's log.
+    /// The index of the entry in the shard's log.
     pub entry: u64,
-    /// Which of the entry's commands, counted from nought.
+    /// The zero-based index of the command within the entry.
     pub command: u32,
-    /// What was asked for, as in JSON.
+    /// The operation, under its JSON name.
     pub op: String,
-    /// The rule that was broken.
+    /// The assertion that failed.
     pub reason: String,
-    /// Of a day-end: what it failed at. That alone is set aside.
+    /// For an end-of-day command, the item that failed. Only that item is quarantined.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub set_aside: Option<QuarantinedItem>,
-    /// SHA-256 of its kind and bytes.
+    /// The SHA-256 of the command's kind and bytes.
     pub digest: String,
 }
 
-/// A piece of a day-end's work.
+/// A quarantined item of end-of-day processing.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct QuarantinedItem {
     /// `loan`, `deposit`, `receivable` or `rule`.
     pub kind: String,
-    /// Its place in the shard's books.
+    /// The item's index in the shard's ledger.
     pub place: u32,
-    /// The loan's or claim's id, or the account's.
+    /// The id of the loan, receivable or account.
     pub id: String,
 }
 
@@ -76,24 +79,25 @@ impl FailedCommand {
         }
     }
 
-    /// Whether a shard can go on without it. What changes the rules, the grants or whom a shard serves, it cannot.
+    /// Returns whether the shard can continue without the command. It cannot if the command changes the
+    /// rules, the grants or the shard's set of customers.
     pub fn can_be_skipped(&self) -> bool {
         let is_essential = ["cluster", "pulse"].contains(&self.op.as_str());
         !is_essential && (self.op != "day_end" || self.set_aside.is_some())
     }
 
-    /// Whether it is the command with this [`digest`], wherever in the log, and nothing of it was done.
+    /// Returns whether this is a fully skipped command with the given [`digest`], at any log position.
     pub(crate) fn matches_digest(&self, command_digest: &str) -> bool {
         self.set_aside.is_none() && self.digest == command_digest
     }
 
-    /// Whether both are the same failure, told by any member.
+    /// Returns whether both describe the same failure, whichever replicas reported them.
     pub(crate) fn is_same_failure(&self, other: &Self) -> bool {
         (self.entry, self.command, &self.set_aside) == (other.entry, other.command, &other.set_aside)
     }
 }
 
-/// What is asked for, for people.
+/// Returns the human-readable operation name of a command.
 fn op_name(packed: &PackedCommand) -> &'static str {
     match packed.kind {
         kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => "create_accounts",
@@ -110,24 +114,24 @@ fn op_name(packed: &PackedCommand) -> &'static str {
     }
 }
 
-/// SHA-256 of a command's kind and bytes.
+/// Returns the SHA-256 of a command's kind and bytes.
 pub(crate) fn digest(packed: &PackedCommand) -> String {
     HEXLOWER
         .encode(&Sha256::new().chain_update(packed.kind.to_le_bytes()).chain_update(&packed.body).finalize())
 }
 
-/// What a node knows of one shard's failures. Clones are one.
+/// A node's view of one shard's failed commands. Clones share state.
 #[derive(Clone, Default)]
 pub struct ShardFailures {
     state: Arc<Mutex<ShardFailureState>>,
-    /// Whether anything is listed.
+    /// Whether the skip list is non-empty.
     has_any: Arc<AtomicBool>,
     changed: Arc<watch::Sender<u64>>,
 }
 
 #[derive(Default)]
 struct ShardFailureState {
-    /// At what this node's member has stopped.
+    /// The command at which this node's replica has stopped.
     failed: Option<FailedCommand>,
     skip_list: Vec<FailedCommand>,
 }
@@ -137,13 +141,13 @@ impl ShardFailures {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes in what the directory lists.
+    /// Replaces the skip list with that of the cluster directory.
     pub(crate) fn set_skip_list(&self, listed: Vec<FailedCommand>) {
         self.has_any.store(!listed.is_empty(), Ordering::Release);
         self.state().skip_list = listed;
     }
 
-    /// The member has stopped.
+    /// Records that the replica has stopped at a command.
     pub(crate) fn fail(&self, failed: FailedCommand) {
         tracing::error!(
             entry = failed.entry,
@@ -155,28 +159,29 @@ impl ShardFailures {
         self.changed.send_modify(|count| *count += 1);
     }
 
-    /// At what the member has stopped.
+    /// Returns the command at which the replica has stopped.
     pub fn failed(&self) -> Option<FailedCommand> {
         self.state().failed.clone()
     }
 
-    /// Whether the member has stopped at what is passed over by now: it can begin again.
+    /// Returns whether the replica stopped at a command that is now skipped, so that it can restart.
     pub(crate) fn can_restart(&self) -> bool {
         let state = self.state();
         state.failed.as_ref().is_some_and(|failed| state.skip_list.iter().any(|listed| listed.is_same_failure(failed)))
     }
 
-    /// Whether the member has stopped, and is not known to be right in that.
+    /// Returns whether the replica has stopped at a failure that a quorum has not confirmed.
     pub(crate) fn stays_stopped(&self) -> bool {
         self.failed().is_some() && !self.can_restart()
     }
 
-    /// The member begins again.
+    /// Clears the failure when the replica restarts.
     pub(crate) fn clear_failure(&self) {
         self.state().failed = None;
     }
 
-    /// What is listed of a command: nothing, all of it, or what a day-end leaves out.
+    /// Returns the skip list entries for a command: none, one for the entire command, or the items omitted
+    /// from an end-of-day run.
     pub(crate) fn skips_for(&self, entry: u64, command: u32) -> Vec<FailedCommand> {
         if !self.has_any.load(Ordering::Acquire) {
             return Vec::new();
@@ -186,7 +191,7 @@ impl ShardFailures {
         state.skip_list.iter().filter(is_match).cloned().collect()
     }
 
-    /// Why a command is not taken that is known to fail.
+    /// Returns the rejection reason for a command that is known to fail.
     pub(crate) fn rejection_reason(&self, packed: &PackedCommand) -> Option<String> {
         if !self.has_any.load(Ordering::Acquire) {
             return None;
@@ -201,29 +206,29 @@ impl ShardFailures {
     }
 }
 
-/// The piece of a day-end's work that a listed command leaves out.
+/// Returns the end-of-day item that a listed command omits.
 pub(crate) fn quarantined_item(listed: &FailedCommand) -> Option<DayEndItem> {
     let set_aside = listed.set_aside.as_ref()?;
     DayEndItem::from_parts(&set_aside.kind, set_aside.place)
 }
 
-/// The failures of all shards of a node. Clones are one.
+/// The failed commands of all shards on a node. Clones share state.
 #[derive(Clone, Default)]
 pub struct FailureRegistry {
     shards: Arc<Mutex<HashMap<u32, ShardFailures>>>,
-    /// How many there were.
+    /// The number of failures so far.
     changed: Arc<watch::Sender<u64>>,
 }
 
 impl FailureRegistry {
-    /// Those of one shard.
+    /// Returns the failures of one shard.
     pub fn for_shard(&self, shard: u32) -> ShardFailures {
         let mut shards = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
         let new = || ShardFailures { changed: self.changed.clone(), ..ShardFailures::default() };
         shards.entry(shard).or_insert_with(new).clone()
     }
 
-    /// The shards whose members have stopped here, and at what.
+    /// Returns the shards whose local replicas have stopped, with the failing commands.
     pub(crate) fn failed(&self) -> Vec<(u32, FailedCommand)> {
         let shards = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
         let mut failed: Vec<_> =
@@ -232,7 +237,7 @@ impl FailureRegistry {
         failed
     }
 
-    /// Changes whenever a member has stopped.
+    /// Returns a receiver that is notified whenever a replica stops.
     pub(crate) fn changes(&self) -> watch::Receiver<u64> {
         self.changed.subscribe()
     }

@@ -1,14 +1,15 @@
-//! Which customers a shard's books answer for, once the shard was split from another. How a part of a shard becomes a shard
-//! of its own is told in `docs/sharding.md`, "Split a shard".
+//! Records which customers a shard is responsible for after a split. The split procedure is described in
+//! `docs/sharding.md`, "Split a shard".
 //!
-//! Both shards have all of the books as they were. Each serves its own customers; what it has of the others stands still
-//! and is told by nobody ([`fen_book::Side`]). The bank's own accounts have a part on every shard: of the parent's balances
-//! the child has a copy, and tells what came since.
+//! Both shards start with the complete ledger. Each serves its own customers; its copy of the others is
+//! frozen and never reported ([`fen_book::Side`]). The bank's own accounts have a part on every shard: the
+//! child has a copy of the parent's balances, and reports only the changes since the split.
 //!
-//! **Invariants.** It is part of the shard's replicated state, in its checkpoint and its snapshot. What a copy says of itself
-//! counts for nothing until it has taken over: until then it takes no other command. A shard that was never split has none.
+//! **Invariants.** Slot ownership is part of the shard's replicated state, and is included in its checkpoint
+//! and snapshot. A copy's ownership has no effect until it has taken over, and until then it accepts no other
+//! command. A shard that was never split has no ownership record.
 //!
-//! Tested in `books/tests.rs` on books in memory, and in `tests/shard_split.rs` on nodes.
+//! Tested in `books/tests.rs` on in-memory ledgers, and in `tests/shard_split.rs` on nodes.
 
 use bytes::Bytes;
 use fen_book::home::{Home, Slot, Slots, home};
@@ -19,68 +20,70 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use zerocopy::{FromBytes, IntoBytes};
 
-/// The number of its pages in a checkpoint.
+/// The table number of the ownership pages in a checkpoint.
 pub const TABLE: u16 = 257;
 
-/// Customers who are about to be another shard's.
+/// Customers who are about to move to another shard.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Leaving {
-    /// Which shard's.
+    /// The destination shard.
     pub(crate) to: u32,
     #[serde(with = "hex_slots")]
     pub(crate) slots: Slots,
-    /// Whether they are not answered for any more, even when they only ask.
+    /// Whether this shard has stopped serving them, even for reads.
     pub(crate) is_closed: bool,
 }
 
-/// Where a shard's own history begins.
+/// The point at which a shard's own history begins.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct ShardSplit {
-    /// The number of its first record.
+    /// The number of the shard's first own record.
     pub(crate) records: u64,
-    /// How many accounts were open before.
+    /// The number of accounts opened before the split.
     pub(crate) accounts: u64,
-    /// The stamp of the last record before.
+    /// The timestamp of the last record before the split.
     pub(crate) last_stamp: u64,
-    /// What it stamps, it stamps later than this, which nothing bears.
+    /// An unused timestamp that precedes all timestamps assigned by this shard.
     pub(crate) since: u64,
 }
 
 impl ShardSplit {
-    /// Where a reader of its changes begins.
+    /// Returns the position at which the shard's change feed starts.
     pub(crate) fn position(&self) -> FeedPosition {
         FeedPosition::behind(self.records, self.accounts, Timestamp::new(self.last_stamp))
     }
 }
 
-/// What of one of the bank's own accounts others tell: debits pending and posted, credits pending and posted.
+/// The share of one of the bank's own accounts that other shards report: pending and posted debits, pending
+/// and posted credits.
 pub(crate) type ExcludedBalances = (u128, [u128; 4]);
 
-/// What the books tell from a stamp on.
+/// The scope of what the shard reports from a given timestamp.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub(crate) struct Epoch {
     pub(crate) since: u64,
     #[serde(with = "hex_slots")]
     pub(crate) served: Slots,
-    /// By account.
+    /// The balances that other shards report, sorted by account.
     pub(crate) apart: Vec<ExcludedBalances>,
 }
 
-/// See the module.
+/// The slots that a shard owns. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct SlotOwnership {
-    /// Whose log wrote this.
+    /// The shard whose log wrote this record.
     pub(crate) shard: u32,
-    /// The slots of its customers, those who are leaving among them until they are told elsewhere.
+    /// The slots of its customers, including departing ones until another shard serves them.
     #[serde(with = "hex_slots")]
     pub(crate) served: Slots,
     pub(crate) leaving: Option<Leaving>,
-    /// Where its own history begins, if another shard tells what came before.
+    /// The start of its own history, if another shard reports the earlier history.
     #[serde(rename = "birth")]
     pub(crate) shard_split: Option<ShardSplit>,
-    /// In order of their stamps.
+    /// The epochs, ordered by timestamp.
     pub(crate) epochs: Vec<Epoch>,
-    /// The highest number of a shard that it was split from: what comes late of that shard split changes nothing.
+    /// The highest number of a shard involved in a completed split with this one. Late commands from that
+    /// split have no effect.
     pub(crate) parted_from: u32,
 }
 
@@ -102,7 +105,7 @@ mod hex_slots {
 }
 
 impl SlotOwnership {
-    /// Of a shard that serves all these, and was never split.
+    /// Creates the ownership of a shard that serves both sets of slots and was never split.
     pub(crate) fn unsplit(shard: u32, staying: &Slots, moving: &Slots) -> Self {
         Self {
             shard,
@@ -114,7 +117,7 @@ impl SlotOwnership {
         }
     }
 
-    /// Whether a customer may change something here.
+    /// Returns whether this shard accepts writes for an account.
     pub(crate) fn accepts_writes(&self, account: AccountId) -> bool {
         match home(account) {
             Home::Slot(slot) => self.accepts_writes_in_slot(slot),
@@ -126,7 +129,7 @@ impl SlotOwnership {
         self.served.has(slot) && !self.leaving.as_ref().is_some_and(|leaving| leaving.slots.has(slot))
     }
 
-    /// Whether a customer's questions are answered here.
+    /// Returns whether this shard serves reads for an account.
     pub(crate) fn serves_reads(&self, account: AccountId) -> bool {
         match home(account) {
             Home::Slot(slot) => self.served.has(slot),
@@ -134,12 +137,12 @@ impl SlotOwnership {
         }
     }
 
-    /// The slots whose reservations are decided here.
+    /// Returns the slots whose reservations this shard decides.
     pub(crate) fn deciding_slots(&self) -> Slots {
         self.leaving.as_ref().map_or(self.served, |leaving| self.served.without(&leaving.slots))
     }
 
-    /// Whether an account is told here as of a stamp.
+    /// Returns whether this shard reports an account as of a timestamp.
     pub(crate) fn reports(&self, account: AccountId, at: Timestamp) -> bool {
         if self.shard_split.is_some_and(|shard_split| at.get() < shard_split.since) {
             return false;
@@ -154,7 +157,7 @@ impl SlotOwnership {
         self.epochs.iter().rev().find(|epoch| epoch.since <= at.get())
     }
 
-    /// What of an account's balances is this shard's to tell.
+    /// Returns the share of an account's balances that this shard reports.
     pub(crate) fn own_share(&self, account: AccountId, at: Timestamp, balances: Balances) -> Balances {
         let excluded = self.epoch(at).map_or(&[][..], |epoch| &epoch.apart);
         let Ok(index) = excluded.binary_search_by_key(&account.get(), |(id, _)| *id) else { return balances };
@@ -168,7 +171,7 @@ impl SlotOwnership {
         }
     }
 
-    /// An account as this shard tells it.
+    /// Returns an account as this shard reports it.
     pub(crate) fn reported_account(&self, account: Account, at: Timestamp) -> Account {
         if home(account.id) != Home::Everywhere {
             return account;
@@ -178,18 +181,18 @@ impl SlotOwnership {
         Account { debits_pending, debits_posted, credits_pending, credits_posted, ..account }
     }
 
-    /// As pages of a checkpoint.
+    /// Encodes the record as checkpoint pages.
     pub(crate) fn pages(&self) -> Vec<Vec<u8>> {
         to_pages(&self.bytes())
     }
 
-    /// Equal on all members.
+    /// Serializes the record. The result is identical on all replicas.
     pub(crate) fn bytes(&self) -> Bytes {
         Bytes::from(serde_json::to_vec(self).expect("slot ownership is plain data"))
     }
 }
 
-/// Bytes of any number as pages of a checkpoint: each begins with how many of its bytes count.
+/// Splits arbitrary bytes into checkpoint pages, each prefixed with the length of its payload.
 pub(crate) fn to_pages(bytes: &[u8]) -> Vec<Vec<u8>> {
     let page = |chunk: &[u8]| {
         let mut page = Vec::with_capacity(PAGE_BYTES);
@@ -201,12 +204,12 @@ pub(crate) fn to_pages(bytes: &[u8]) -> Vec<Vec<u8>> {
     bytes.chunks(PAGE_BYTES - size_of::<u64>()).map(page).collect()
 }
 
-/// What was written in JSON by [`in_pages`], while its pages are read.
+/// Accumulates the pages written by [`to_pages`] and decodes their JSON.
 #[derive(Default)]
 pub(crate) struct OwnershipPages(Vec<u8>);
 
 impl OwnershipPages {
-    /// Takes the next page; in words, why it is none.
+    /// Appends the next page, or returns why it is invalid.
     pub(crate) fn push_page(&mut self, page: &[u8]) -> Result<(), String> {
         let (count, rest) = page.split_first_chunk::<8>().ok_or("a page without its size")?;
         let count = usize::try_from(u64::from_le_bytes(*count)).unwrap_or(usize::MAX);
@@ -214,7 +217,7 @@ impl OwnershipPages {
         Ok(())
     }
 
-    /// What they are; none where there were no pages.
+    /// Decodes the accumulated JSON. Returns `None` if there were no pages.
     pub(crate) fn decode<T: DeserializeOwned>(self, name: &str) -> Result<Option<T>, String> {
         if self.0.is_empty() {
             return Ok(None);

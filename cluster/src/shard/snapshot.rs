@@ -1,8 +1,9 @@
-//! A snapshot of all shards at one moment, for a backup: what each shard's leader does for it.
+//! A consistent snapshot of all shards, for a backup: the part played by each shard's leader.
 //!
-//! **One moment.** A transfer between shards is steps in two logs. A snapshot in which a shard has taken a step, and the
-//! other one not yet the step before it, would lose money or double it. The other way round does no harm: the leader
-//! takes the next step from the books as they are. So a snapshot has to hold, with each step, the steps before it:
+//! **Consistency.** A cross-shard transfer consists of steps in two logs. A snapshot that contains a step but
+//! not the preceding step on the other shard would lose or duplicate money. The reverse is harmless, because
+//! the leader takes the next step from the ledger's state. A snapshot must therefore contain, with each step,
+//! all the steps before it:
 //! ```text
 //! prepare       each shard makes a checkpoint, so that the next one begins at once and is small
 //! stand still   each takes no step that another shard asks for; those under way are finished first
@@ -12,16 +13,18 @@
 //! go on         each says whether it has led and stood still until now; if one has not, all of it is done again
 //! finish        each says what its snapshot has of money between shards, and the gateway holds that against the others'
 //! ```
-//! A snapshot has to hold what its shard had applied when *all* stood still, not when it did so itself: until the last one
-//! stands still, that one may answer what the first one has asked for meanwhile.
+//! A shard's snapshot must contain what it had applied when *all* shards were paused, not when it paused
+//! itself: until the last shard pauses, it may still serve requests that the first one has sent in the
+//! meantime.
 //!
-//! Between the second line and the last one no shard learns anything from another one, so it does not matter at which
-//! moments of it the checkpoints begin. That takes some milliseconds, in which payments between shards wait; all others go on.
-//! What a client was told before the snapshot was asked for is in it.
+//! Between the second phase and the last, no shard learns anything from another, so it does not matter when
+//! in that window each checkpoint starts. The window lasts a few milliseconds, during which cross-shard
+//! payments wait and all others continue. The snapshot includes everything acknowledged to a client before it
+//! was requested.
 //!
-//! **Invariants.** A snapshot stays readable while it is read. The leader's part is `snapshot/leader.rs`, the gateway's
-//! `gateway/backup.rs`, the folder and the way back `node/backup.rs`; tested in `tests/backup.rs` and by the simulator, which opens
-//! what it has taken.
+//! **Invariants.** A snapshot stays readable while it is being read. The leader's part is in
+//! `snapshot/leader.rs`, the gateway's in `gateway/backup.rs`, and the backup directory and restore in
+//! `node/backup.rs`. Tested in `tests/backup.rs` and by the simulator, which opens the backups that it takes.
 
 mod contents;
 mod cut;
@@ -43,19 +46,19 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::{io, iter};
 use tokio::sync::watch;
 
-/// The longest piece.
+/// Maximum size of a chunk.
 pub(crate) const CHUNK_BYTES_MAX: usize = 2 << 20;
 
-/// How far the machine is with a checkpoint that was asked for.
+/// The state machine's progress on a requested checkpoint.
 pub(crate) enum Stage {
     Requested,
-    /// What is applied from now on is not in it.
+    /// Started. Entries applied from now on are not included.
     Started,
-    /// With what it has of money between shards.
+    /// Complete, with its record of cross-shard balances.
     Complete(Arc<Snapshot>, Arc<wire::PictureCut>),
 }
 
-/// A checkpoint that the machine is asked for: see [`crate::shard::ShardMachine`].
+/// A checkpoint request to the state machine. See [`crate::shard::ShardMachine`].
 pub(crate) struct CheckpointRequest {
     from: u64,
     position: Option<LogPosition>,
@@ -68,7 +71,7 @@ impl CheckpointRequest {
         (Self { from, position: None, stage }, receiver)
     }
 
-    /// A checkpoint begins at this place of the log.
+    /// Records that a checkpoint starts at this log position.
     pub(crate) fn on_checkpoint_started(&mut self, position: Option<LogPosition>) {
         if self.position.is_none() && position.is_some_and(|position| position.index >= self.from) {
             self.position = position;
@@ -76,7 +79,7 @@ impl CheckpointRequest {
         }
     }
 
-    /// Whether it is this checkpoint that was begun.
+    /// Returns whether the checkpoint at this position is the one started for this request.
     pub(crate) fn matches_position(&self, position: Option<LogPosition>) -> bool {
         self.position.is_some() && self.position == position
     }
@@ -86,21 +89,22 @@ impl CheckpointRequest {
     }
 }
 
-/// One shard's checkpoint, with the segments that it stands on. As a snapshot it is its contents, its pages, its segments.
+/// One shard's checkpoint and the segments that it depends on. It is serialized as its contents list, its
+/// pages, then its segments.
 ///
-/// It is never put together in memory: pages are read from the checkpoint's generation, which stays readable as long
-/// as somebody holds it, and segments from their files, which never change.
+/// It is never assembled in memory. Pages are read from the checkpoint's generation, which stays readable
+/// while it is referenced, and segments from their immutable files.
 pub(crate) struct Snapshot {
     generation: Arc<Generation>,
     journal: Arc<Journal>,
-    /// How many segments the checkpoint stands on.
+    /// The number of segments that the checkpoint depends on.
     segment_count: u32,
     disk: Arc<dyn Disk>,
-    /// Listed when somebody asks, as most snapshots are never looked at.
+    /// Built lazily, since most snapshots are never read.
     listing: Mutex<Option<Arc<Listing>>>,
 }
 
-/// What a snapshot consists of.
+/// A snapshot's contents list, in encoded and decoded form.
 struct Listing {
     bytes: Bytes,
     contents: Contents,
@@ -139,7 +143,7 @@ impl Snapshot {
         if exists { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }
 
-    /// Reads from a segment where it lies by now: it may have been moved to the archive.
+    /// Reads from a segment at its current location, which may be the archive.
     fn read_segment(&self, number: u32, read_chunk: &mut [u8], offset: u64) -> io::Result<()> {
         let segment = self.segment(number)?;
         let with_path = |error: io::Error| {
@@ -152,7 +156,8 @@ impl Snapshot {
         self.disk.open(segment.path()).map_err(with_path)?.read_at(read_chunk, offset)
     }
 
-    /// One that is away, with the disk of the archive, is [`io::ErrorKind::NotFound`].
+    /// Returns a segment. One that is missing because the archive disk is unavailable gives
+    /// [`io::ErrorKind::NotFound`].
     fn segment(&self, number: u32) -> io::Result<Arc<Segment>> {
         self.journal.segment(number).map_err(|error| {
             let is_missing = matches!(error, JournalError::Missing { .. });

@@ -1,9 +1,10 @@
-//! Sums of the money that was settled between shards, as far as they were added up; `reads/clearing.rs` adds them up.
+//! Running totals of the money settled between shards. They are computed by `reads/clearing.rs`.
 //!
-//! The mark of a side is the sum, over all transfers that crossed, of a hash of the id under which they arrived, and the amount. The source
-//! makes it of what it has sent, or posted of reservations, the target of what arrived: both sides have one mark if every transfer that
-//! was settled here has one leg there, of the same amount, and the other way round. Marks of several shards add up: customers
-//! who have moved settle elsewhere what they began.
+//! Each side has a checksum: the sum, over all cross-shard transfers, of a hash of the id under which the
+//! transfer arrived and its amount. The source computes it from the payments that it sent and the
+//! reservations that it posted, the target from what arrived. The checksums match if every transfer settled
+//! on one side has exactly one leg of the same amount on the other, and vice versa. Checksums of several
+//! shards can be added, since customers who have moved settle their open transfers on their new shard.
 
 use fen_book::clearing::{Step, step_id};
 use fen_book::{AccountId, Amount, Timestamp, Transfer, TransferFlags, TransferId};
@@ -12,13 +13,13 @@ use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Which shards an account is between.
+/// Returns the source and target shards of a clearing account.
 pub(crate) fn shard_pair(account: u128) -> (u32, u32) {
     let part = |shift: u32| u32::try_from(account >> shift & 0xfff).unwrap_or(0);
     (part(20), part(8))
 }
 
-/// Transfers that were settled: how many, and a sum of hashes, in two halves that wrap.
+/// The count of settled transfers and the sum of their hashes, in two wrapping halves.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(crate) struct SettledSum {
     pub(crate) count: u64,
@@ -26,7 +27,7 @@ pub(crate) struct SettledSum {
 }
 
 impl SettledSum {
-    /// Takes in what another shard has told.
+    /// Adds the totals reported by another shard.
     pub(crate) fn add_reported(&mut self, count: u64, checksum: &[u8]) {
         self.count += count;
         for (sum, half) in self.halves.iter_mut().zip(checksum.chunks_exact(16)) {
@@ -34,7 +35,7 @@ impl SettledSum {
         }
     }
 
-    /// Takes in one transfer.
+    /// Adds one transfer.
     pub(crate) fn add(&mut self, leg: TransferId, amount: Amount) {
         let mut hasher = Sha256::new();
         hasher.update(leg.get().to_le_bytes());
@@ -46,8 +47,9 @@ impl SettledSum {
         self.count += 1;
     }
 
-    /// What a record of a clearing account settles, if it does: on both sides a payment under its own id; of what was reserved on the source
-    /// a post, on the target a leg, or the post of one that reserved.
+    /// Adds a clearing account's record if it settles a transfer. On both sides, that is a payment under its
+    /// own id. For reservations, it is a post on the source, and a leg or the post of a pending leg on the
+    /// target.
     pub(crate) fn add_record(&mut self, record: &Transfer, is_source: bool) {
         if record.flags.intersects(TransferFlags::ELSEWHERE) {
             return self.add(record.id, record.amount);
@@ -67,25 +69,26 @@ impl SettledSum {
     }
 }
 
-/// What a clearing account's entries come to, up to one of them.
+/// The totals of a clearing account's entries up to a cursor.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct AccountTotals {
     pub(crate) sent: SettledSum,
     pub(crate) arrived: SettledSum,
-    /// The last of them.
+    /// The last entry included.
     pub(crate) until: Option<Cursor>,
 }
 
-/// The sums of one account, since its history begins.
+/// The totals of each account since the start of its history.
 type ClearingSums = BTreeMap<(AccountId, Timestamp), AccountTotals>;
 
-/// How far each clearing account was added up, with the stamp that its history begins at. Records do not change, so the next
-/// caller waits only for those that are new; that none has rotted is for the audit to say.
+/// Caches how far each clearing account has been totalled, keyed by the timestamp at which its history
+/// starts. Records are immutable, so the next caller processes only new ones. Detecting corruption in older
+/// records is left to the audit.
 #[derive(Clone, Default)]
 pub(crate) struct ClearingTally(Arc<Mutex<ClearingSums>>);
 
 impl ClearingTally {
-    /// The sums so far. Who asks meanwhile waits, and finds it done.
+    /// Locks the totals. A concurrent caller waits and then finds the work already done.
     pub(crate) fn sums(&self) -> MutexGuard<'_, ClearingSums> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -116,7 +119,7 @@ mod tests {
         }
         source.add_record(&record(step_id(first, Step::Settle), first, 5, post), true);
         assert_eq!(source.count, 1);
-        // What crossed at once, and what was reserved and posted in part.
+        // One transfer that was posted immediately, and one that was reserved and partially posted.
         source.add_record(&record(TransferId::new(99), second, 2, post), true);
         let (leg, reserved) = (step_id(first, Step::Leg), step_id(second, Step::Leg));
         target.add_record(&record(reserved, TransferId::ZERO, 5, pending), false);

@@ -1,4 +1,5 @@
-//! Lets libraries that look for the operating system's randomness by name find the simulation's own.
+//! Exports the simulation's `getrandom`, so that libraries that look up the symbol dynamically use it instead
+//! of the operating system's.
 
 fn main() {
     println!("cargo:rustc-link-arg-bins=-Wl,--export-dynamic-symbol=getrandom");

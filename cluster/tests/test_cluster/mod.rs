@@ -1,4 +1,4 @@
-//! Three whole nodes in this process, called by the client over gRPC.
+//! A test cluster of three full nodes in this process, called through the gRPC client.
 
 #![allow(dead_code, unreachable_pub, reason = "each test binary uses what it needs")]
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
@@ -24,8 +24,8 @@ use tokio::runtime::Runtime;
 pub const CNY: LedgerCode = LedgerCode::new(156);
 pub const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
 
-/// Two addresses for each node, on a loopback host that no other cluster has: no connection begins there, and nobody else
-/// listens there, so a node that is down finds its addresses free.
+/// Returns two addresses per node, on a loopback host unique to this cluster. No outgoing connection or other
+/// listener uses that host, so a restarted node always finds its ports free.
 fn addresses() -> Vec<SocketAddr> {
     static TEST_CLUSTERS: AtomicU32 = AtomicU32::new(2);
     let test_cluster = TEST_CLUSTERS.fetch_add(1, Ordering::Relaxed) & 0x3ff;
@@ -36,10 +36,10 @@ fn addresses() -> Vec<SocketAddr> {
 pub struct TestCluster {
     pub configs: Vec<Config>,
     pub nodes: Vec<Option<Node>>,
-    /// Each node has threads of its own, so that it can be torn off in mid-step.
+    /// Each node has its own runtime, so that it can be killed in the middle of a step.
     runtimes: Vec<Option<Runtime>>,
     pub disks: Vec<Arc<MemoryDisk>>,
-    /// What each node's binary knows, from its next start on.
+    /// The release that each node runs from its next start.
     pub releases: Vec<Release>,
     pub client: Client,
     _directory: tempfile::TempDir,
@@ -54,7 +54,7 @@ impl TestCluster {
         Self::bootstrap_on(Vec::new(), shards, ca, limits).await
     }
 
-    /// The same with the nodes' data on disks in memory, as far as there are any.
+    /// Bootstraps a cluster whose nodes store their data on the given in-memory disks, if any.
     pub async fn bootstrap_on(
         disks: Vec<Arc<MemoryDisk>>,
         shards: u32,
@@ -71,7 +71,7 @@ impl TestCluster {
         test_cluster
     }
 
-    /// Nodes that run and were not founded; `prepare` may lay data down for them before.
+    /// Starts the nodes without bootstrapping the cluster. `prepare` can write data for them first.
     pub async fn start_uninitialised(
         disks: Vec<Arc<MemoryDisk>>,
         ca: Option<&CertificateAuthority>,
@@ -120,7 +120,8 @@ impl TestCluster {
         Self { configs, nodes, runtimes, disks, releases, client, _directory: directory }
     }
 
-    /// Stops a node, and waits until none of its threads writes any more: its folder may be looked into, and changed.
+    /// Stops a node and waits until none of its threads is writing, so that its data directory can be
+    /// inspected or modified.
     pub async fn stop(&mut self, index: usize) {
         self.nodes[index].take().unwrap().stop().await;
         self.runtimes[index].take().unwrap().shutdown_background();
@@ -132,14 +133,14 @@ impl TestCluster {
         tokio::time::timeout(Duration::from_mins(1), is_free).await.expect("the node gives its folder free");
     }
 
-    /// Tears a node off: nothing that was under way is finished.
+    /// Kills a node without finishing any in-flight work.
     pub fn kill(&mut self, index: usize) {
         self.runtimes[index].take().unwrap().shutdown_background();
         drop(self.nodes[index].take());
     }
 
     pub async fn start(&mut self, index: usize) {
-        // The listening sockets and the lock of the one before go when its last task has ended.
+        // The previous instance releases its listening sockets and its lock only when its last task ends.
         let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
         let (node, runtime) = loop {
             let runtime = runtime();
@@ -156,7 +157,8 @@ impl TestCluster {
         (self.nodes[index], self.runtimes[index]) = (Some(node), Some(runtime));
     }
 
-    /// Why a node does not start, or stops as soon as its peers have heard of it: on a busy machine that takes longer than they are waited for.
+    /// Returns the error with which a node fails to start, or stops once its peers have checked it. On a busy
+    /// machine that check can outlast the startup wait.
     pub async fn startup_error(&self, index: usize) -> String {
         loop {
             let runtime = runtime();
@@ -172,7 +174,7 @@ impl TestCluster {
                 Err(fault) => fault,
             };
             runtime.shutdown_background();
-            // The listening sockets of the one before go when its last task has ended.
+            // The previous instance releases its listening sockets only when its last task ends.
             let NodeError::Net(NetError::Io(error)) = &fault else { return fault.to_string() };
             if error.kind() != ErrorKind::AddrInUse {
                 return fault.to_string();
@@ -181,7 +183,7 @@ impl TestCluster {
         }
     }
 
-    /// How the first shard stands on a node.
+    /// Returns the status of the first shard on a node.
     pub fn shard_status(&self, index: usize) -> wire::GroupStatus {
         let groups = self.nodes[index].as_ref().unwrap().context().status().groups;
         groups.into_iter().find(|status| status.group == 1).unwrap()
@@ -212,7 +214,8 @@ impl TestCluster {
         }
     }
 
-    /// Everybody had a thousand: a transfer that was answered as done is there once, and no other is.
+    /// Given starting balances of 1,000, checks that each successful transfer was posted exactly once and
+    /// that no other was posted.
     pub async fn check_payments(&self, customers: u64, acknowledged: &[(Transfer, CreateTransferStatus)]) {
         let mut expected: BTreeMap<_, i128> =
             (1..=customers).map(|number| (customer(number), 1_000)).collect();
@@ -253,7 +256,7 @@ impl TestCluster {
 }
 
 impl Drop for TestCluster {
-    /// A runtime must not wait for its end within another one.
+    /// A runtime must not block on its shutdown from inside another runtime.
     fn drop(&mut self) {
         self.runtimes.iter_mut().filter_map(Option::take).for_each(Runtime::shutdown_background);
     }
@@ -315,7 +318,7 @@ pub const PRODUCT: &str = r#"{"op":"put_product","id":"7","ledger":156,"daily_ra
     "period":{"unit":"month","every":1},"amortisation":"equal_principal","day_count":"act/365",
     "rounding":{"mode":"half_even","to":"1"}}"#;
 
-/// The name of what became of a command.
+/// Executes a command and returns its status name.
 pub async fn execute_status(client: &Client, json: &str) -> String {
     let reply = client.execute(json).await.unwrap();
     let reply: serde_json::Value = serde_json::from_str(&reply).unwrap();
@@ -326,7 +329,8 @@ pub async fn post(client: &Client, transfer: Transfer) -> CreateTransferStatus {
     client.create_transfers(&[transfer]).await.unwrap()[0].status
 }
 
-/// Pays to and fro until told to stop; what was acknowledged, and with which status.
+/// Sends random payments between customers until stopped. Returns the acknowledged transfers with their
+/// statuses.
 pub async fn pay_until_stopped(
     client: Client,
     (number, customers): (u64, u64),

@@ -1,4 +1,4 @@
-//! The part of an audit that no command waits for.
+//! The part of an audit that runs without blocking commands.
 
 use super::{Audit, Recount, chunk_of};
 use crate::shard::Shard;
@@ -8,30 +8,30 @@ use fen_store::background::lower_priority;
 use fen_store::journal::Journal;
 use std::sync::Arc;
 
-/// So many new records may be left for the shard's thread: some tens of milliseconds.
+/// The maximum number of new records left for the shard's thread, which takes a few tens of milliseconds.
 const REMAINING_RECORDS_MAX: u64 = 2 * CHUNK_RECORDS as u64;
 
-/// Sealed history added up, to hold a shard against.
+/// The totals of sealed history, for comparison with a shard.
 ///
-/// It goes on where it stands: so it may be [finished](Self::finish) more than once, for members of a cluster that are to be compared at
-/// the same entry of their log.
+/// The audit is incremental, so it can be [finished](Self::finish) more than once. This lets the replicas of
+/// a cluster be compared at the same log entry.
 pub struct SealedAudit {
     journal: Arc<Journal>,
     recount: Recount,
-    /// The first record that is not added up.
+    /// The first record that has not been summed.
     next: RecordNumber,
     accounts: Accounts,
 }
 
-/// Where a shard stands: what an audit may add up by itself.
+/// A shard's position, which bounds what an audit can sum off the shard's thread.
 pub struct AuditPosition {
-    /// The first record that the book still has.
+    /// The first record that the book still holds.
     below: RecordNumber,
-    /// Accounts that the audit did not know, by slot.
+    /// The accounts that are new to the audit, in slot order.
     new_accounts: Vec<AccountId>,
 }
 
-/// The slots of accounts by their ids, as the book has them.
+/// A copy of the book's mapping from account id to slot.
 struct Accounts {
     ids: Vec<AccountId>,
     index: SlotIndex,
@@ -53,7 +53,8 @@ impl Accounts {
 }
 
 impl Shard {
-    /// What an audit that knows so many accounts may add up beside this shard's thread.
+    /// Returns the range that an audit can sum off this shard's thread, given the number of accounts that it
+    /// already knows.
     pub fn audit_place(&self, known_accounts: usize) -> AuditPosition {
         let accounts = self.book().accounts();
         let slots = (known_accounts..accounts.len()).map(|slot| u32::try_from(slot).unwrap_or(u32::MAX));
@@ -63,7 +64,7 @@ impl Shard {
 }
 
 impl SealedAudit {
-    /// Of this shard; nothing is added up yet.
+    /// Creates an audit of this shard with nothing summed yet.
     pub fn new(shard: &Shard) -> Self {
         Self {
             journal: Arc::clone(shard.journal()),
@@ -73,13 +74,14 @@ impl SealedAudit {
         }
     }
 
-    /// How many accounts it knows.
+    /// Returns the number of accounts that the audit knows.
     pub fn known_accounts(&self) -> usize {
         self.accounts.ids.len()
     }
 
-    /// Adds up what was sealed before a place, and reads every file of it: minutes for a long history, on threads that let others go first.
-    /// Says whether so much may have come since that it is worth another round.
+    /// Sums the records sealed before a position and verifies their files. For a long history this takes
+    /// minutes, on low-priority threads. Returns whether enough may have been added in the meantime to
+    /// justify another round.
     pub fn add_up(&mut self, position: &AuditPosition) -> bool {
         self.accounts.extend(&position.new_accounts);
         let (first, journal) = (self.next, Arc::clone(&self.journal));
@@ -99,7 +101,7 @@ impl SealedAudit {
     fn sum_in_background(&mut self, position: &AuditPosition, first: RecordNumber) -> Vec<String> {
         let journal = Arc::clone(&self.journal);
         std::thread::scope(|scope| {
-            // Hashing every record takes as long as adding it up: the two run beside each other.
+            // Hashing the records takes as long as summing them, so run both in parallel.
             let files = scope.spawn(|| {
                 lower_priority();
                 verify(&journal, first)
@@ -129,12 +131,13 @@ impl SealedAudit {
         *next = below.max(*next);
     }
 
-    /// Adds what came since, and holds the shard against it all; not yet the lives of its loans. The shard's commands wait.
+    /// Adds the newer records and compares the shard with the totals, without refolding its loans. Blocks the
+    /// shard's commands.
     pub fn finish(&mut self, shard: &Shard) -> Audit {
         let position = shard.audit_place(self.known_accounts());
         self.accounts.extend(&position.new_accounts);
         self.count(position.below);
-        // What the book still has is added for this time only.
+        // The book's tail is added for this call only and undone afterwards.
         let balances = std::mem::take(&mut self.recount.balances);
         let tail = shard.book().tail();
         let touched = tail.chunks().flat_map(|chunk| chunk.touches.iter().map(|touch| touch.slot));
@@ -150,7 +153,7 @@ impl SealedAudit {
     }
 }
 
-/// What is wrong with files of sealed history.
+/// Verifies the files of sealed history and returns the errors.
 fn verify(journal: &Journal, from: RecordNumber) -> Vec<String> {
     let mut errors = Vec::new();
     if from.is_zero() {
@@ -158,7 +161,7 @@ fn verify(journal: &Journal, from: RecordNumber) -> Vec<String> {
         errors.extend(journal.verify_index());
         errors.extend(journal.verify_record_roots());
     }
-    // Those that the book still has in memory, too.
+    // This includes segments that the book still holds in memory.
     let is_new = |number: &u32| *number >= chunk_of(from);
     let segments = journal.segment_hashes().into_iter().map(|(number, _)| number).filter(is_new);
     errors.extend(segments.filter_map(|number| journal.verify_segment(number).err()));

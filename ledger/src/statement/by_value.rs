@@ -1,10 +1,11 @@
-//! Statements by value dates: the entries that count from one of some days, whenever they were booked, and balances of the same days.
+//! Statements by value date: the entries whose value date is in a range, regardless of booking date, with
+//! balances on the same basis.
 //!
-//! **Invariant.** The opening balance and all entries are the closing balance, and what stands beside an entry is the balance by value
-//! dates up to it.
+//! **Invariant.** The opening balance plus all entries equals the closing balance, and each line shows the
+//! running balance by value date.
 //!
-//! What was booked since the first day may count in the period, before or after it. So a page reads all entries since then, which costs
-//! more than one by booking dates.
+//! Any entry booked since the first day may have a value date before, in or after the period. Each page
+//! therefore reads all entries since that day, which costs more than a page by booking date.
 
 use super::{LINES_MAX, Period, Statement, StatementQuery, StatementLine, statement};
 use crate::cursor::{Cursor, Direction};
@@ -14,7 +15,7 @@ use fen_book::{Amount, Balances, BusinessDate};
 use fen_terms::Day;
 use std::collections::VecDeque;
 
-/// How much each of the four balances changed.
+/// The change in each of the four balances.
 #[derive(Clone, Copy, Default)]
 struct BalanceDelta([i128; 4]);
 
@@ -43,10 +44,10 @@ impl BalanceDelta {
     }
 }
 
-/// The lines of one page, each with what all entries of the period up to it change.
+/// The lines of one page, each with the cumulative change of the period's entries up to it.
 struct ValuedPage {
     request: StatementQuery,
-    /// One more than the page has tells that there is a next one.
+    /// The page size plus one; the extra line reveals whether there is a next page.
     capacity: usize,
     entries: VecDeque<(StatementLine, BalanceDelta)>,
 }
@@ -71,19 +72,19 @@ impl ValuedPage {
     }
 }
 
-/// A page of the entries that count from one of these days.
+/// Returns a page of the entries whose value date is in this range.
 pub(super) fn by_value(
     history: &impl Past,
     request: &StatementQuery,
     (first, last): (BusinessDate, BusinessDate),
 ) -> LedgerResult<Option<Statement>> {
     let account_id = request.account_id;
-    // Refuses a cursor that is none of this statement.
+    // Reject a cursor that does not belong to this statement.
     let check = StatementQuery { period: Period::All, limit: 1, ..*request };
     if request.after.is_some() && statement(history, &check)?.is_none() {
         return Ok(None);
     }
-    // What counts later than it was booked may have been booked at any time before.
+    // An entry with a future value date may have been booked at any earlier time.
     let value_dates = history.look(move |book| book.said_value_dates(Some(account_id)))?;
     let scan_from =
         if value_dates.values().any(|on| *on >= first) { BusinessDate::new(Day::MIN.number()) } else { first };

@@ -1,4 +1,4 @@
-//! All accounts as of a past day against the statement of each, before and after sealing.
+//! Compares all accounts as of a past day with each account's statement, before and after sealing.
 
 use crate::world::{CASH, Posting, SLEEPER, World, posting, world};
 use fen_ledger::{AccountId, Balances, BusinessDate, Direction, LoanCommand, Period, StatementQuery};
@@ -25,7 +25,7 @@ fn postings(world: &mut World, first_id: u128, count: u128) {
 }
 
 fn check(world: &World, days: &[(i32, usize)]) {
-    // What each had when the day told before closed.
+    // Each account's closing balances on the previously checked day.
     let mut before: BTreeMap<u128, (i32, Balances)> = BTreeMap::new();
     for (day, posted) in days {
         let accounts = world.ledger.accounts_as_of(BusinessDate::new(*day)).unwrap();
@@ -47,7 +47,7 @@ fn check(world: &World, days: &[(i32, usize)]) {
             let statement = world.ledger.statement(&request).unwrap().unwrap();
             assert_eq!(statement.closing, Some(expected), "account {id} at the end of day {day}");
             if let Some((previous_day, closing)) = before.insert(id, (*day, expected)) {
-                // Of days rolled over in one go, the first has the entries.
+                // When several days are closed at once, the entries belong to the first.
                 let opening = if previous_day + 1 == *day { closing } else { expected };
                 assert_eq!(statement.opening, Some(opening), "account {id} at the beginning of day {day}");
             }
@@ -68,12 +68,12 @@ fn past_day_balances_match_statements() {
         close_day(&world, day);
     }
     postings(&mut world, 5_000_000, 2_000);
-    // Today, and a day to come.
+    // The current day and a future day.
     days.extend([20_006, 20_009].map(|day| (day, world.posted.len())));
     check(&world, &days);
     let world = world.reopen();
     check(&world, &days);
-    // Old segments lie elsewhere, and every day has the balances that it had.
+    // After old segments are archived, every day still has the same balances.
     let old = world.ledger.begin_of(BusinessDate::new(20_002)).unwrap();
     assert!(world.ledger.archive_before(old, |_| {}).unwrap() > 3);
     check(&world, &days);

@@ -1,4 +1,4 @@
-//! The change feed against the plain list of all that was posted.
+//! Compares the change feed with a reference list of all posted transfers.
 
 use crate::world::{SLEEPER, World, open, segment, world};
 use fen_book::LimitChange;
@@ -41,7 +41,7 @@ fn check(world: &World) {
     let accounts = usize::try_from(SLEEPER).unwrap();
     assert_eq!(changes.len(), accounts + all.len());
     assert!(changes[..accounts].iter().all(|(_, change)| matches!(change, Change::Opened(_))));
-    // From behind any change, the rest.
+    // Resuming after any change returns the remaining changes.
     for at in [0, 400, 401, 66_000, changes.len() - 2] {
         let from = changes[at].0.to_string().parse().unwrap();
         let rest = pages(&world.ledger, FeedRequest { from, limit: 8_189, ..FeedRequest::default() });
@@ -77,7 +77,7 @@ fn feed_returns_every_change_once_in_order() {
         other => panic!("{other:?}"),
     }
     assert!(matches!("1.2".parse::<FeedPosition>(), Err(LedgerError::Cursor(_))));
-    // Before the first transfer, accounts tell ledgers apart.
+    // Before the first transfer, accounts distinguish one ledger from another.
     let first = FeedRequest { limit: 1, ..FeedRequest::default() };
     let from = world.ledger.feed(&first).unwrap().next;
     assert_eq!(from.to_string().split('.').take(2).collect::<Vec<_>>(), ["0", "1"]);
@@ -91,7 +91,7 @@ fn feed_returns_every_change_once_in_order() {
     other_ledger.create_accounts(&[account]).unwrap();
     assert!(matches!(other_ledger.feed(&FeedRequest { from, ..first }), Err(LedgerError::Cursor(_))));
 
-    // A damaged block is a gap that is named; all the rest is told.
+    // A corrupt block is reported as a gap, and everything else is returned.
     let corrupt = segment(&world.disk, 1);
     assert!(world.disk.flip(&corrupt, 200_000, 3));
     let received = pages(&world.ledger, FeedRequest { limit: 8_189, ..FeedRequest::default() });
@@ -108,7 +108,7 @@ fn feed_returns_every_change_once_in_order() {
     assert!(transfers(&received) == rest);
 }
 
-/// Accounts 1 and 2, and transfers of these ids.
+/// Posts transfers with these ids between accounts 1 and 2.
 fn post(ledger: &Ledger, ids: std::ops::RangeInclusive<u128>) {
     let transfer = |id| Transfer {
         id: TransferId::new(id),
@@ -124,7 +124,7 @@ fn post(ledger: &Ledger, ids: std::ops::RangeInclusive<u128>) {
     }
 }
 
-/// A limit is told by two records: here the last of one segment and the first of the next.
+/// A limit change takes two records. Here they are the last of one segment and the first of the next.
 #[test]
 fn record_spanning_segments_is_returned_once_or_reported_as_gap() {
     let disk = MemoryDisk::new();
@@ -177,7 +177,7 @@ fn record_spanning_segments_is_returned_once_or_reported_as_gap() {
     check(&ledger);
     assert!(ledger.audit().unwrap().faults.is_empty());
 
-    // The last block of the first segment, with the non-money record's head.
+    // Corrupt the last block of the first segment, which has the non-money record's header.
     let first = segment(&disk, 0);
     let size = disk.open(&first).unwrap().size().unwrap();
     let all = pages(&ledger, request(8_189, None)).into_iter().flat_map(|page| page.changes);

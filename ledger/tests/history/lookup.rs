@@ -1,5 +1,5 @@
-//! Transfers by reference and accounts by customer: with the index, without it, and while it is damaged under a ledger
-//! that serves.
+//! Looks up transfers by reference and accounts by customer: with the index, without it, and while it is
+//! corrupted under a running ledger.
 
 use fen_ledger::search::Bounds;
 use fen_ledger::{
@@ -14,7 +14,8 @@ const ACCOUNTS: u128 = 65_536 + 900;
 const TRANSFERS: u128 = 3 * 65_536 + 500;
 const CNY: LedgerCode = LedgerCode::new(156);
 
-/// Customers have up to five accounts, numbered in the lower half; every seventh account has no upper half.
+/// Customers have up to five accounts, numbered in the lower half of the id. Every seventh account has no
+/// upper half.
 fn account_id(number: u128) -> AccountId {
     AccountId::new(if number.is_multiple_of(7) {
         number + 1
@@ -23,7 +24,7 @@ fn account_id(number: u128) -> AccountId {
     })
 }
 
-/// Some references are one transfer's, some a thousand's, every third transfer has none.
+/// Some references belong to one transfer and some to a thousand. Every third transfer has none.
 fn reference(id: u128) -> u128 {
     match id % 3 {
         0 => 0,
@@ -113,12 +114,12 @@ fn index_never_changes_results_and_is_rebuilt() {
     wait_until_indexed(&ledger);
     check(&ledger);
     drop(ledger);
-    // What is there is used from the first question on.
+    // An existing index is used from the first query.
     let ledger = Ledger::open(dir.path()).unwrap();
     assert_eq!(ledger.indexed(), Some([3 * 65_536, 65_536]));
     check(&ledger);
 
-    // Damaged while the ledger serves: every answer stays right.
+    // Corrupt the index while the ledger is running. All results must stay correct.
     for path in files(&dir.path().join("lookup")) {
         let mut bytes = fs::read(&path).unwrap();
         bytes.iter_mut().step_by(101).for_each(|byte| *byte ^= 0x11);

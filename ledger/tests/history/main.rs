@@ -1,4 +1,4 @@
-//! Questions about the past, each against the plain list of all that was posted.
+//! Compares each history query with a reference list of all posted transfers.
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
 mod as_of;

@@ -1,5 +1,5 @@
-//! A piece of history that is away, as an archive that is not mounted: every question names it and answers from the
-//! rest, and places that were given out hold when it is back.
+//! Part of the history is unavailable, as with an unmounted archive. Every query reports it and returns the
+//! rest, and positions issued in the meantime stay valid when it returns.
 
 use crate::world::{CASH, World, open, segment, world};
 use fen_ledger::search::Bounds;
@@ -43,7 +43,7 @@ fn missing_segment_is_reported_and_the_rest_is_served() {
         TransferSearch { amount: Bounds::only(Amount::new(999)), limit: 8_189, ..TransferSearch::default() };
     check_search(&world, &few);
     check_search(&world, &TransferSearch { account_id: Some(AccountId::new(CASH)), ..few.clone() });
-    // The period begins or ends in what is away.
+    // The period starts or ends in the missing segment.
     for (min, max) in [(70_000, 200_000), (10, 70_000)] {
         let timestamp: Bounds<Timestamp> = (world.timestamp(min)..=world.timestamp(max)).into();
         check_search(&world, &TransferSearch { timestamp, ..few.clone() });
@@ -56,12 +56,13 @@ fn missing_segment_is_reported_and_the_rest_is_served() {
         assert!(reports_missing_segment(&sums.faults), "{:?}", sums.faults);
     }
 
-    // Balances are taken up again behind the damage: only what rests on it is not added up, and told in one line.
+    // The audit picks up the balances again after the gap. Only balances that depend on it are skipped, and
+    // they are reported in one line.
     let errors = world.ledger.audit().unwrap().faults;
     assert!(errors.len() == 2 && reports_missing_segment(&errors[..1]), "{errors:?}");
     assert!(errors[1].contains("the balances of 0 accounts rest on"), "{errors:?}");
 
-    // The feed passes the gap; its position still holds when the piece is back.
+    // The feed skips the gap, and its position is still valid when the segment returns.
     let mut request = FeedRequest { limit: 8_189, ..FeedRequest::default() };
     let mut gaps = Vec::new();
     while gaps.is_empty() {

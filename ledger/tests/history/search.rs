@@ -1,4 +1,4 @@
-//! Searches against a look at every record.
+//! Compares searches with a full scan of the records.
 
 use crate::world::{CASH, SLEEPER, World, world};
 use fen_ledger::search::Bounds;

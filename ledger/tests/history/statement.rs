@@ -1,6 +1,6 @@
-//! Statements against the plain re-adding of all that was posted: every page, every balance, every period, of
-//! accounts that are in every block and of such that are hardly anywhere; before and after sealing, and with pieces
-//! of history damaged or gone.
+//! Compares statements with a naive recomputation from all posted transfers. Covers every page, balance and
+//! period, for accounts in every block and for rarely used ones, before and after sealing, and with corrupt
+//! or missing history.
 
 use crate::world::{CASH, Posting, SLEEPER, World, open, posting, segment, without_transfers, world};
 use fen_ledger::{
@@ -96,7 +96,7 @@ fn statements_match_the_reference_records() {
     check_cursors_are_stable(&mut world);
 }
 
-/// A cursor goes on where it was, whatever is booked meanwhile.
+/// Checks that a cursor resumes at its position, regardless of later postings.
 fn check_cursors_are_stable(world: &mut World) {
     for (direction, first_id) in [(Direction::OldestFirst, 1_000_000u128), (Direction::NewestFirst, 2_000_000)] {
         let first = world.ledger.statement(&page_of(CASH, direction, 100)).unwrap().unwrap();
@@ -165,7 +165,7 @@ fn foreign_cursor_is_rejected() {
     );
 }
 
-/// Closing balances of business dates are read again years of postings later.
+/// The closing balances of a business date stay the same after years of further postings.
 #[test]
 fn closed_day_balance_never_changes() {
     let ledger = Ledger::in_memory(Timestamp::new(1_000));
@@ -223,7 +223,7 @@ fn closed_day_balance_never_changes() {
 fn corrupt_block_is_reported_and_hides_only_its_lines() {
     let world = world().reopen();
     let all_entries = world.entries(CASH);
-    // A block in the middle of the second segment.
+    // Corrupt a block in the middle of the second segment.
     let corrupt = segment(&world.disk, 1);
     assert!(world.disk.flip(&corrupt, 200_000, 3));
     for direction in [Direction::OldestFirst, Direction::NewestFirst] {
@@ -270,7 +270,8 @@ fn missing_segment_is_reported() {
     );
 }
 
-/// Nearly all pay one shop, or are paid by one employer: a segment keeps such accounts in few bytes, and the others apart.
+/// Almost all transfers go to one shop or come from one employer. A segment encodes such accounts compactly
+/// and stores the exceptions separately.
 #[test]
 fn uncommon_counterparty_appears_on_the_statement() {
     let mut world = without_transfers();

@@ -1,4 +1,4 @@
-//! Sums and counts against the plain sums of all that was posted.
+//! Compares turnover sums and counts with naive sums of all posted transfers.
 
 use crate::world::{CASH, SLEEPER, World, segment, world};
 use fen_ledger::{
@@ -7,7 +7,7 @@ use fen_ledger::{
 };
 use std::collections::BTreeMap;
 
-/// Count and amount of what was posted, and of what was reserved.
+/// Count and amount of posted transfers, then of pending transfers.
 type Sums = BTreeMap<u16, [u128; 4]>;
 
 fn reference_sums(world: &World, predicate: impl Fn(&Transfer) -> bool) -> Sums {
@@ -70,7 +70,8 @@ fn sums_match_the_reference_records() {
     check(&world);
     let world = world.reopen();
     check(&world);
-    // A sum that needs a damaged block names it and counts the rest; one that the directory answers does not see it.
+    // A sum that needs a corrupt block reports it and counts the rest. A sum served from the segment
+    // directory never reads the block.
     let corrupt = segment(&world.disk, 1);
     assert!(world.disk.flip(&corrupt, 200_000, 3));
     assert_eq!(request(&world, &TurnoverQuery::default()), reference_sums(&world, |_| true));

@@ -1,4 +1,4 @@
-//! A ledger with four sealed chunks and one in memory, beside the plain list of all that was posted.
+//! A test ledger with four sealed chunks and one in memory, and a reference list of all posted transfers.
 
 use fen_ledger::{
     Account, AccountId, Amount, Balances, Code, CreateTransferStatus, Ledger, LedgerCode, Options, Timestamp,
@@ -8,12 +8,12 @@ use fen_store::disk::{Disk, MemoryDisk};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The bank's cash: in every other transfer.
+/// The bank's cash account, which is in half of the transfers.
 pub(crate) const CASH: u128 = 1;
 pub(crate) const ACCOUNTS: u128 = 400;
-/// Has entries in the first transfers only, and one in the last.
+/// An account that appears only in the first few transfers and the last one.
 pub(crate) const SLEEPER: u128 = 401;
-/// Four sealed chunks, and one in memory that is not full.
+/// Four sealed chunks and one partial chunk in memory.
 pub(crate) const TRANSFERS: u128 = 4 * 65_536 + 9_000;
 const BATCH: usize = 8_000;
 
@@ -25,7 +25,7 @@ fn random(seed: &mut u64) -> u64 {
     mixed ^ (mixed >> 31)
 }
 
-/// A transfer, and how it moves both its accounts: reserved, released, posted.
+/// A transfer and its effect on both accounts: the reserved, released and posted amounts.
 pub(crate) struct Posting {
     pub(crate) transfer: Transfer,
     pub(crate) moves: [u128; 3],
@@ -59,7 +59,7 @@ pub(crate) fn posting(id: u128, seed: &mut u64) -> Posting {
     Posting { transfer, moves }
 }
 
-/// The post of a part, or the void, of the pending transfer before it.
+/// Builds a partial post or a void of the preceding pending transfer.
 fn resolution(id: u128, pending: &Transfer) -> Posting {
     let amount = pending.amount.get();
     let part = amount.div_ceil(2);
@@ -81,7 +81,7 @@ fn resolution(id: u128, pending: &Transfer) -> Posting {
 pub(crate) struct World {
     pub(crate) disk: MemoryDisk,
     pub(crate) ledger: Ledger,
-    /// As the ledger shows them, with what each moved.
+    /// The posted transfers as the ledger returns them, each with its effect on balances.
     pub(crate) posted: Vec<(Transfer, [u128; 3])>,
 }
 
@@ -91,7 +91,7 @@ pub(crate) fn open(disk: &MemoryDisk) -> Ledger {
     Ledger::open_on(&shared, Arc::new(SystemClock), &options).unwrap()
 }
 
-/// Accounts, and no transfer.
+/// Creates a ledger with accounts but no transfers.
 pub(crate) fn without_transfers() -> World {
     let disk = MemoryDisk::new();
     let ledger = open(&disk);
@@ -144,14 +144,14 @@ impl World {
         }
     }
 
-    /// Closes and opens the ledger, so that all full chunks are sealed.
+    /// Closes and reopens the ledger, so that all full chunks are sealed.
     pub(crate) fn reopen(self) -> Self {
         drop(self.ledger);
         let ledger = open(&self.disk);
         Self { ledger, ..self }
     }
 
-    /// An account's entries, oldest first, the plain way.
+    /// Calculates an account's entries from the reference list, oldest first.
     pub(crate) fn entries(&self, id: u128) -> Vec<(u64, Transfer, Balances)> {
         let id = AccountId::new(id);
         let mut balances = Balances::default();
@@ -176,7 +176,7 @@ impl World {
     }
 }
 
-/// The file of a segment.
+/// Returns the path of a segment's file.
 pub(crate) fn segment(disk: &MemoryDisk, number: u32) -> PathBuf {
     let prefix = format!("{number:08}-");
     let names = disk.list(Path::new("journal")).unwrap();

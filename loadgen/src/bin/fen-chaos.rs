@@ -1,5 +1,5 @@
-//! `fen-chaos`: real processes of a cluster, killed, stopped, cut off and replaced while clients pay; `cargo xtask chaos` builds
-//! and runs it.
+//! `fen-chaos` kills, pauses, partitions and replaces the real processes of a cluster while clients make
+//! payments. `cargo xtask chaos` builds and runs it.
 
 use clap::Parser;
 use fen_loadgen::chaos::{ChaosOutcome, ChaosConfig, run, sandbox};

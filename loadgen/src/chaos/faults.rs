@@ -1,7 +1,8 @@
-//! What goes wrong in a round of chaos: each trouble strikes, lasts, and is put right again.
+//! The faults of a chaos round. Each is injected, held for a while and then healed.
 //!
-//! **Invariants.** A call that returns has put everything right: each process runs or is about to, every way is open,
-//! and disks have room. The node at the first place has the small disk of a sandbox, so it is never replaced by itself.
+//! **Invariants.** When a call returns, the fault is healed: every process is running or starting, every link
+//! is open, and disks have free space. The first node has the sandbox's small disk, so it is never chosen for
+//! replacement.
 
 use super::sandbox::Sandbox;
 use super::{POLL_INTERVAL, TIMEOUT};
@@ -16,46 +17,46 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-/// A node that refuses its own files does so within this time.
+/// A node that rejects its own files at startup does so within this time.
 const STARTUP_FAILURE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What goes wrong in a round.
+/// The fault injected in a round.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ChaosFault {
-    /// The leader of a shard is killed with SIGKILL, and started again.
+    /// The leader of a shard is killed with SIGKILL and restarted.
     KillLeader,
-    /// Another member is.
+    /// A follower is killed and restarted.
     KillFollower,
-    /// All are, and start in any order.
+    /// All nodes are killed and restarted in random order.
     KillAll,
-    /// The leader of a shard stands still (SIGSTOP), and goes on.
+    /// The leader of a shard is paused with SIGSTOP and resumed.
     StopLeader,
-    /// Another member does.
+    /// A follower is paused and resumed.
     StopFollower,
-    /// All do.
+    /// All nodes are paused and resumed.
     StopAll,
-    /// Each is stopped in order and started again, one after the other, as an upgrade does it.
+    /// Each node in turn is stopped gracefully and restarted, as in an upgrade.
     RollingRestart,
-    /// Somebody else writes to the same disk as fast as it takes it.
+    /// Another writer saturates the same disk.
     BusyDisk,
-    /// A member is started again with a clock that is an hour ahead.
+    /// A follower is restarted with its clock one hour ahead.
     ClockAhead,
-    /// A node is lost with its disk; an empty one takes its place under a new id.
+    /// A node is lost with its disk and replaced by an empty node with a new id.
     Replace,
-    /// A bit flips in one of a node's files while it is down. Where it refuses to start over that, it is replaced.
+    /// A bit is flipped in one of a node's files while it is down. If it then fails to start, it is replaced.
     BitRot,
-    /// The leader of a shard and the others do not hear each other.
+    /// The leader of a shard is partitioned from the other nodes in both directions.
     PartitionLeader,
-    /// The others hear the leader of a shard, and it hears nobody.
+    /// The leader of a shard can send but receives nothing.
     DropLeaderInbound,
-    /// A member hears the others, and is not heard.
+    /// A follower receives packets, but everything it sends is dropped.
     DropFollowerOutbound,
-    /// The disk of a node is full.
+    /// A node's disk is full.
     FullDisk,
 }
 
 impl ChaosFault {
-    /// Those that need nothing but processes and files.
+    /// The faults that need only processes and files.
     const PLAIN: [Self; 10] = [
         Self::KillLeader,
         Self::KillFollower,
@@ -68,16 +69,16 @@ impl ChaosFault {
         Self::Replace,
         Self::BitRot,
     ];
-    /// Those that need networks and disks of the run's own.
+    /// The faults that need the sandbox's networks and disk.
     const SANDBOXED: [Self; 4] = [Self::PartitionLeader, Self::DropLeaderInbound, Self::DropFollowerOutbound, Self::FullDisk];
 
-    /// All that can be here.
+    /// Returns all faults that this environment supports.
     pub(super) fn all(is_sandboxed: bool) -> impl Iterator<Item = Self> {
         let clock = Some(Self::ClockAhead).filter(|_| has_faketime());
         Self::PLAIN.into_iter().chain(clock).chain(Self::SANDBOXED.into_iter().filter(move |_| is_sandboxed))
     }
 
-    /// In words.
+    /// Returns a human-readable description.
     pub const fn description(self) -> &'static str {
         match self {
             Self::KillLeader => "leader killed",
@@ -99,7 +100,7 @@ impl ChaosFault {
     }
 }
 
-/// Numbers from a seed (`SplitMix64`).
+/// A seeded random number generator (`SplitMix64`).
 pub(super) struct Rng(pub u64);
 
 impl Rng {
@@ -125,7 +126,7 @@ impl Rng {
     }
 }
 
-/// Where trouble strikes.
+/// Injects faults into a running cluster.
 pub(super) struct FaultInjector<'a> {
     pub processes: &'a mut LocalCluster,
     pub sandbox: Option<&'a Sandbox>,
@@ -134,10 +135,10 @@ pub(super) struct FaultInjector<'a> {
 }
 
 impl FaultInjector<'_> {
-    /// Does what a round is about, to a shard, and puts it right again.
+    /// Injects a fault that targets `shard`, then heals it.
     ///
     /// # Errors
-    /// It cannot be done, or what is done about it does not end.
+    /// Returns an error if the fault cannot be injected or recovery times out.
     pub(super) fn inject(&mut self, fault_kind: ChaosFault, shard: u32) -> LoadResult<()> {
         let size = self.processes.size();
         let leader = self.cluster.leader(shard)?;
@@ -176,7 +177,7 @@ impl FaultInjector<'_> {
         }
     }
 
-    /// Kills nodes, and starts them again in any order.
+    /// Kills nodes and restarts them in random order.
     fn kill(&mut self, mut nodes: Vec<usize>) -> LoadResult<()> {
         for index in &nodes {
             self.processes.kill(*index);
@@ -189,7 +190,7 @@ impl FaultInjector<'_> {
         Ok(())
     }
 
-    /// Nodes stand still for a while.
+    /// Pauses nodes for a while.
     fn pause_nodes(&mut self, nodes: &[usize]) -> LoadResult<()> {
         for index in nodes {
             self.processes.suspend(*index)?;
@@ -201,12 +202,13 @@ impl FaultInjector<'_> {
         Ok(())
     }
 
-    /// Stops a node in order, starts it again under what the words say, and waits until it knows who leads each group.
+    /// Stops a node gracefully, restarts it with the command prefix `command_prefix`, and waits until it
+    /// knows the leader of each group.
     fn restart(&mut self, index: usize, command_prefix: &[&str]) -> LoadResult<()> {
         let (shards, _replicas) = self.cluster.topology()?;
         self.processes.stop_node(index);
         self.processes.start_node_under(index, command_prefix)?;
-        // A client lives on the runtime in which it is made.
+        // A client is bound to the runtime on which it is created.
         let client = self.cluster.block_on(async { self.processes.client_of(index) })?;
         let deadline = Instant::now() + TIMEOUT;
         loop {
@@ -219,7 +221,8 @@ impl FaultInjector<'_> {
             if Instant::now() > deadline {
                 return Err(LoadError::Process(format!("the node at place {index} does not come back")));
             }
-            // A supervisor starts a node again where it could not begin, as when its port was taken.
+            // Like a supervisor, restart a node that failed to start, for example because its port was in
+            // use.
             if self.processes.exit_status(index).is_some() {
                 self.processes.start_node_under(index, command_prefix)?;
             }
@@ -227,7 +230,7 @@ impl FaultInjector<'_> {
         }
     }
 
-    /// Writes beside the nodes' files and waits for the disk each time, over and over.
+    /// Repeatedly writes and syncs a file next to the nodes' data directories.
     fn keep_disk_busy(&mut self) -> LoadResult<()> {
         let busy_file = self.processes.data_directory(1).with_file_name("busy");
         let fault = |error| LoadError::File { path: busy_file.clone(), error };
@@ -239,7 +242,7 @@ impl FaultInjector<'_> {
         std::fs::remove_file(&busy_file).map_err(fault)
     }
 
-    /// A node is gone with its disk; another takes its place, under an id that was never given.
+    /// Discards a node with its disk and replaces it with a node that has a new id.
     fn replace(&mut self, index: usize) -> LoadResult<()> {
         let (lost, ..) = self.processes.node(index);
         let (id, peer_address, client_address) = self.processes.replace(index)?;
@@ -261,7 +264,8 @@ impl FaultInjector<'_> {
         Ok(())
     }
 
-    /// A bit of a node's files flips while it is down. What it refuses to start over, only a new node can bring.
+    /// Flips a bit in a node's files while it is down. If the node then fails to start, only replacing it can
+    /// restore its data.
     fn inject_bit_rot(&mut self, index: usize) -> LoadResult<()> {
         self.processes.kill(index);
         let files = list_files(self.processes.data_directory(index))?;
@@ -279,7 +283,7 @@ impl FaultInjector<'_> {
         Ok(())
     }
 
-    /// Ways are cut for a while.
+    /// Cuts the given links for a while.
     fn cut(&mut self, links: &[(usize, usize)]) -> LoadResult<()> {
         let sandbox = self.sandbox.ok_or_else(no_sandbox)?;
         links.iter().try_for_each(|(from, to)| sandbox.cut(*from, *to))?;
@@ -287,7 +291,7 @@ impl FaultInjector<'_> {
         links.iter().try_for_each(|(from, to)| sandbox.heal(*from, *to))
     }
 
-    /// There is no room left on a disk for a while.
+    /// Fills the small disk for a while.
     fn fill_disk(&mut self) -> LoadResult<()> {
         let sandbox = self.sandbox.ok_or_else(no_sandbox)?;
         sandbox.fill()?;
@@ -296,7 +300,7 @@ impl FaultInjector<'_> {
     }
 }
 
-/// Runs a program that is told a time an hour ahead; from the package `faketime`.
+/// The command prefix that runs a program with its clock one hour ahead. Requires the `faketime` package.
 const HOUR_AHEAD: [&str; 3] = ["faketime", "-f", "+3600s"];
 
 fn has_faketime() -> bool {
@@ -308,7 +312,7 @@ fn no_sandbox() -> LoadError {
     LoadError::Process("there is no sandbox to strike in".to_owned())
 }
 
-/// The files in a folder and below it that are long enough to be worth a bit.
+/// Lists the non-empty files in a directory, recursively.
 fn list_files(dir: &Path) -> LoadResult<Vec<PathBuf>> {
     let fault = |path: &Path, error: std::io::Error| LoadError::File { path: path.to_owned(), error };
     let (mut files, mut dirs) = (Vec::new(), vec![dir.to_owned()]);
@@ -323,7 +327,7 @@ fn list_files(dir: &Path) -> LoadResult<Vec<PathBuf>> {
             }
         }
     }
-    // The order of a folder is the file system's own; the seed is to choose.
+    // Directory order depends on the file system. Sort, so that the seed alone picks the file.
     files.sort();
     Ok(files)
 }

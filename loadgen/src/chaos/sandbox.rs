@@ -1,13 +1,14 @@
-//! A sandbox: each node in a network namespace of its own, all joined by a bridge, where the way from any node to any
-//! other can be cut; and one node on a small disk, which can be filled.
+//! The chaos sandbox. Each node has its own network namespace on a common bridge, so that any link between
+//! two nodes can be cut. One node has a small disk that can be filled.
 //!
-//! The whole run is in namespaces of its own (see [`enter`]): nothing of it is seen outside, and all of it is gone with
-//! the run, however it ends. The tools are those of `util-linux` and `iproute2`.
+//! The entire run has its own namespaces (see [`enter`]): nothing is visible outside, and everything is
+//! removed when the run ends, however it ends. It uses tools from `util-linux` and `iproute2`.
 //!
-//! **Invariants.** A way is cut in one direction: packets from one node to another vanish, without a word to either. The
-//! client reaches every node all the time. What is cut or filled is put right by the call that says so.
+//! **Invariants.** A cut is one-directional: packets from one node to another are dropped silently. The
+//! client can always reach every node. Each cut or fill is undone by its matching call.
 //!
-//! Limits: the small disk is in memory, since a file system on a device of its own asks for more rights than a user has.
+//! Limits: the small disk is in memory, because a file system on its own device needs privileges that an
+//! ordinary user lacks.
 
 use crate::error::{LoadError, LoadResult};
 use std::net::Ipv4Addr;
@@ -15,32 +16,34 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Set for the run that is inside.
+/// The environment variable that is set inside the sandbox.
 const SANDBOX_ENV: &str = "FEN_CHAOS_INSIDE";
-/// The client's end of the bridge; the nodes count from [`FIRST`].
+/// The client's address on the bridge. Node addresses start at [`FIRST_NODE_ADDRESS`].
 const CLIENT_ADDRESS: &str = "10.77.0.254/24";
 /// The first node's address.
 pub const FIRST_NODE_ADDRESS: Ipv4Addr = Ipv4Addr::new(10, 77, 0, 1);
-/// Where the small disk is, as the run sees it: a folder that every machine has, and that no one here uses.
+/// The mount point of the small disk inside the sandbox: a directory that exists on every machine and that
+/// the run does not otherwise use.
 const SMALL_DISK: &str = "/dev/shm";
-/// Holds a log, some checkpoints and the journal of hours, 0.3 GB for a million transfers. It takes memory as it fills.
+/// Large enough for a log, several checkpoints and hours of journal, at 0.3 GB per million transfers. Memory
+/// is consumed only as it fills.
 const SMALL_SIZE: &str = "size=12g";
-/// While it is being made full, somebody may write: then once more.
+/// Maximum attempts to fill the disk. A concurrent write can make an attempt fail.
 const FILL_ATTEMPTS_MAX: usize = 100;
-/// A namespace is there at once, or not at all.
+/// Time limit for creating a namespace, which succeeds almost immediately or not at all.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// How often it is looked for.
+/// The interval at which to poll for the namespace.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// New namespaces for users, networks, mounts and processes; all processes end with the first.
+/// Arguments that create new user, network, mount and PID namespaces. All processes end with the first one.
 const UNSHARE_ARGS: [&str; 8] =
     ["--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
 
-/// Runs this program again, in namespaces of its own, where the machine permits it; returns in that second run, and
-/// where there is no such run, then with the reason.
+/// Re-executes this program in its own namespaces, if the machine permits it. Returns `Ok` in the re-executed
+/// process, or the reason if it cannot be re-executed.
 ///
 /// # Errors
-/// The namespaces are not permitted, or a tool is missing.
+/// Returns an error if namespaces are not permitted or a tool is missing.
 pub fn enter() -> Result<(), String> {
     use std::os::unix::process::CommandExt as _;
     if std::env::var_os(SANDBOX_ENV).is_some() {
@@ -59,7 +62,7 @@ pub fn enter() -> Result<(), String> {
     Err(exec_error.to_string())
 }
 
-/// Calls a tool; what it says is the fault where it fails.
+/// Runs a tool. On failure, its standard error becomes the error message.
 fn run_tool(command: &mut Command) -> LoadResult<()> {
     let name = command.get_program().display().to_string();
     let output = command.stdin(Stdio::null()).output();
@@ -74,7 +77,7 @@ fn ip(args: &[&str]) -> LoadResult<()> {
     run_tool(Command::new("ip").args(args))
 }
 
-/// Keeps a node's network namespace while the node does not run.
+/// Keeps a node's network namespace alive while the node is not running.
 struct NodeNetwork(Child);
 
 impl NodeNetwork {
@@ -95,7 +98,7 @@ impl NodeNetwork {
         format!("/proc/{}/ns/net", self.0.id())
     }
 
-    /// The words that run a program in it.
+    /// Returns the command prefix that runs a program in this namespace.
     fn command_prefix(&self) -> Vec<String> {
         vec!["nsenter".to_owned(), format!("--net={}", self.path()), "--".to_owned()]
     }
@@ -108,27 +111,29 @@ impl NodeNetwork {
 
 impl Drop for NodeNetwork {
     fn drop(&mut self) {
-        // It sleeps for ever; either way it is waited for.
+        // The process sleeps forever. Reap it whether or not the kill succeeds.
         let _killed = self.0.kill();
         let _status = self.0.wait();
     }
 }
 
-/// Networks for some nodes, and a small disk for the first.
+/// Network namespaces for the nodes, and a small disk for the first node.
 pub struct Sandbox {
     networks: Vec<NodeNetwork>,
 }
 
-/// The address of the node at a place, counted from nought.
+/// Returns the address of the node at a zero-based index.
 fn node_address(index: usize) -> Ipv4Addr {
     Ipv4Addr::from_bits(FIRST_NODE_ADDRESS.to_bits() + u32::try_from(index).unwrap_or(0))
 }
 
 impl Sandbox {
-    /// Joins `nodes` networks by a bridge, and makes `small` lead to a small disk.
+    /// Creates `nodes` networks joined by a bridge, and makes `small_disk_link` a symbolic link to the small
+    /// disk.
     ///
     /// # Errors
-    /// A tool fails: this is not run inside (see [`enter`]), or the machine permits less than it did a moment ago.
+    /// Returns an error if a tool fails, because the process is not inside the sandbox (see [`enter`]) or the
+    /// machine no longer permits the operation.
     pub fn new(nodes: u16, small_disk_link: &Path) -> LoadResult<Self> {
         ip(&["link", "set", "lo", "up"])?;
         ip(&["link", "add", "fen0", "type", "bridge"])?;
@@ -153,31 +158,31 @@ impl Sandbox {
         Ok(Self { networks })
     }
 
-    /// What starts a program in each node's network.
+    /// Returns the command prefix that starts a program in each node's network.
     pub fn launchers(&self) -> Vec<Vec<String>> {
         self.networks.iter().map(NodeNetwork::command_prefix).collect()
     }
 
-    /// From now on no packet of one node reaches the other.
+    /// Drops all packets from node `from` to node `to`.
     ///
     /// # Errors
-    /// A tool fails.
+    /// Returns an error if a tool fails.
     pub fn cut(&self, from: usize, to: usize) -> LoadResult<()> {
         self.networks[from].run(&["ip", "route", "add", "blackhole", &node_address(to).to_string()])
     }
 
-    /// They do again.
+    /// Restores delivery from node `from` to node `to`.
     ///
     /// # Errors
-    /// A tool fails.
+    /// Returns an error if a tool fails.
     pub fn heal(&self, from: usize, to: usize) -> LoadResult<()> {
         self.networks[from].run(&["ip", "route", "del", "blackhole", &node_address(to).to_string()])
     }
 
-    /// From now on the small disk is as large as what is on it.
+    /// Shrinks the small disk to its used size, so that it is full.
     ///
     /// # Errors
-    /// It cannot be made smaller.
+    /// Returns an error if the disk cannot be shrunk.
     pub fn fill(&self) -> LoadResult<()> {
         let fill = || {
             let fault = |error: rustix::io::Errno| LoadError::DataDir {
@@ -190,10 +195,10 @@ impl Sandbox {
         (1..FILL_ATTEMPTS_MAX).find_map(|_| fill().ok()).map_or_else(fill, Ok)
     }
 
-    /// There is room again.
+    /// Restores the small disk to its original size.
     ///
     /// # Errors
-    /// The disk cannot be made larger.
+    /// Returns an error if the disk cannot be enlarged.
     pub fn restore_disk(&self) -> LoadResult<()> {
         resize(SMALL_SIZE)
     }

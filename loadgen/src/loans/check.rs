@@ -1,4 +1,4 @@
-//! The check of a load of loans: what was acknowledged is added up again, borrower by borrower and for the product.
+//! Verifies a loan workload by totalling the acknowledged operations for each borrower and for the product.
 
 use super::{BorrowerCommands, Borrowers, PRODUCT, BorrowerRange, stream::BorrowerAction};
 use crate::rejections::RejectionCounts;
@@ -10,23 +10,23 @@ use fen_book::loan::control::{Role, control_account};
 use fen_ledger::{Account, AccountId, BusinessDate};
 use std::collections::BTreeMap;
 
-/// What one borrower's account must hold, in fen.
+/// The expected balances of one account, in fen.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 struct Sums {
     debits: u64,
     credits: u64,
 }
 
-/// The sums of all acknowledged effects.
+/// The totals of all acknowledged operations.
 #[derive(Clone, Debug)]
 pub struct Expected {
     borrowers: Borrowers,
     sums: Vec<Sums>,
-    /// Employers and shops, by their number among accounts.
+    /// Employers and shops, by account number.
     counterparties: BTreeMap<u64, Sums>,
-    /// Principal lent and not paid back.
+    /// Outstanding principal.
     principal: u128,
-    /// Interest that was paid.
+    /// Interest paid.
     interest: u128,
 }
 
@@ -35,7 +35,7 @@ fn index(number: u64) -> usize {
 }
 
 impl Expected {
-    /// Nothing acknowledged yet.
+    /// Creates empty totals.
     pub fn new(borrowers: Borrowers) -> Self {
         Self {
             borrowers,
@@ -46,7 +46,7 @@ impl Expected {
         }
     }
 
-    /// Adds what was answered to all commands of a stream.
+    /// Adds the acknowledged operations of all commands in a stream.
     pub fn add(&mut self, commands: &BorrowerCommands, outcomes: &RejectionCounts) {
         for batch in 0..commands.batches() {
             let mut rejected = outcomes.rejected_indices(batch).peekable();
@@ -58,7 +58,7 @@ impl Expected {
         }
     }
 
-    /// Adds what all borrowers did, where every one of them was taken.
+    /// Adds an action by all borrowers, assuming that none was rejected.
     pub fn add_all(&mut self, action: BorrowerAction) {
         let (borrowers, range) = (self.borrowers, BorrowerRange::all(&self.borrowers));
         let commands =
@@ -85,7 +85,8 @@ impl Expected {
         }
     }
 
-    /// Day-end has collected the first instalment of every loan of a day, where there was money.
+    /// Records that end-of-day processing collected the first instalment of each of a day's loans whose
+    /// account had funds.
     pub fn collect(&mut self, day: u64) {
         let numbers = (day..self.borrowers.count).step_by(index(super::DUE_DAYS));
         for number in numbers {
@@ -103,10 +104,11 @@ impl Expected {
         self.interest += u128::from(first.interest);
     }
 
-    /// What of this the books do not hold, and what their own audit finds wrong; nothing where all is right.
+    /// Returns the differences between these totals and the ledger, and any errors from the ledger's audit.
+    /// Empty if everything matches.
     ///
     /// # Errors
-    /// A fault of the ledger.
+    /// Returns an error if the ledger fails.
     pub fn compare(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut mismatches = Vec::new();
         for (chunk_index, sums) in (0u64..).zip(self.sums.chunks(fen_ledger::EVENTS_MAX)) {
@@ -137,13 +139,13 @@ impl Expected {
         Ok(truncate_errors(mismatches))
     }
 
-    /// Interest that was paid, in fen.
+    /// Returns the interest paid, in fen.
     pub fn interest(&self) -> u128 {
         self.interest
     }
 }
 
-/// Debits less credits.
+/// Returns debits minus credits.
 fn net(account: &Account) -> i128 {
     let signed = |amount: fen_ledger::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     signed(account.debits_posted) - signed(account.credits_posted)

@@ -1,4 +1,4 @@
-//! Orders to the loan side, and the transfers of borrowers who earn, and who spend what they were lent.
+//! Command streams for borrowers: loan commands, and transfers for earning income and spending the loan.
 
 use super::{Borrowers, DEPOSIT, DUE_DAYS, PRODUCT, rate};
 use crate::error::{LoadError, LoadResult};
@@ -12,28 +12,28 @@ use fen_ledger::{
     TransferId,
 };
 
-/// What a salary is, in fen.
+/// The amount of a salary, in fen.
 const SALARY: u64 = 500_000;
 
-/// The most that is paid in a shop, in fen. Ten times this is less than what is left of the smallest loan when its
-/// first instalment is paid, so that nobody who shops is short on the due day.
+/// Maximum amount of a purchase, in fen. Ten times this is less than what remains of the smallest loan after
+/// its first instalment, so a borrower who shops always has funds on the due date.
 const PURCHASE_MAX: u64 = 5_000;
 
-/// What borrowers do.
+/// An action performed by borrowers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BorrowerAction {
-    /// A loan is paid out: the first one, or one after so many others.
+    /// Disburses a loan: the first or a subsequent one.
     Disburse {
-        /// How many others.
+        /// The number of earlier loans.
         round: u64,
     },
-    /// The first instalment of the first loan is paid, to the fen, on its day.
+    /// Repays exactly the first instalment of the first loan on its due date.
     Repay,
-    /// Those who are poor spend all they were lent.
+    /// Unfunded borrowers spend their entire loan.
     Spend,
-    /// An employer pays.
+    /// Receives a salary from an employer.
     Earn,
-    /// Something is bought.
+    /// Makes a purchase.
     Shop,
 }
 
@@ -48,12 +48,13 @@ impl BorrowerAction {
         }
     }
 
-    /// Whether it is an order to the loan side.
+    /// Returns whether the action is a loan command.
     pub const fn is_loan_command(self) -> bool {
         matches!(self, Self::Disburse { .. } | Self::Repay)
     }
 
-    /// Whether a borrower does it. Who has spent all gets no further loan, earns nothing and buys nothing.
+    /// Returns whether a borrower performs this action. A borrower who has spent everything gets no further
+    /// loan, earns nothing and buys nothing.
     fn applies_to(self, number: u64) -> bool {
         match self {
             Self::Disburse { round: 0 } | Self::Repay => true,
@@ -63,53 +64,53 @@ impl BorrowerAction {
     }
 }
 
-/// Which borrowers: from a number on, in steps, round and round.
+/// A range of borrower numbers with a start and a step. It wraps around.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BorrowerRange {
-    /// The first.
+    /// The first borrower number.
     pub first: u64,
-    /// From one to the next.
+    /// The step between borrower numbers.
     pub step: u64,
-    /// How many.
+    /// The number of borrowers.
     pub count: u64,
 }
 
 impl BorrowerRange {
-    /// Every borrower.
+    /// Selects every borrower.
     pub const fn all(borrowers: &Borrowers) -> Self {
         Self { first: 0, step: 1, count: borrowers.count }
     }
 
-    /// Those whose first loan is paid out on a day of March, counted from nought.
+    /// Selects the borrowers whose first loan is disbursed on the given zero-based day of March.
     pub const fn of_day(borrowers: &Borrowers, day: u64) -> Self {
         Self { first: day, step: DUE_DAYS, count: borrowers.count_on_day(day) }
     }
 }
 
-/// What one act of some borrowers comes to: commands of `batch` orders.
+/// The commands for one action by a range of borrowers, with `batch` operations each.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BorrowerCommands {
-    /// All there are.
+    /// All borrowers of the run.
     pub borrowers: Borrowers,
-    /// What.
+    /// The action.
     pub action: BorrowerAction,
-    /// Of whom.
+    /// The borrowers that perform the action.
     pub range: BorrowerRange,
-    /// The business date of it; a borrower does the same thing once a day.
+    /// The business date. A borrower performs the same action at most once a day.
     pub business_date: BusinessDate,
-    /// Orders in a command.
+    /// The number of operations per command.
     pub batch: u32,
-    /// Employers and shops are the accounts from this number on, so many.
+    /// The first account number and the count of employers and shops.
     pub counterparties: (u64, u64),
 }
 
 impl BorrowerCommands {
-    /// How many commands.
+    /// Returns the number of commands.
     pub fn batches(&self) -> u64 {
         self.range.count.div_ceil(u64::from(self.batch))
     }
 
-    /// The numbers of a command's borrowers, in the order of its events.
+    /// Returns the borrower numbers of a command, in event order.
     pub fn numbers(&self, batch: u64) -> impl Iterator<Item = u64> + use<> {
         let size = u64::from(self.batch);
         let indexes = (batch * size)..((batch + 1) * size).min(self.range.count);
@@ -123,12 +124,12 @@ impl BorrowerCommands {
         (self.action.number() << 96) | (day << 64) | u128::from(self.borrowers.base + number + 1)
     }
 
-    /// The employer or the shop of a transfer, by its number among these.
+    /// Returns the index of a transfer's employer or shop among the counterparties.
     pub fn counterparty(&self, number: u64) -> u64 {
         let (_, count) = self.counterparties;
         match self.action {
             BorrowerAction::Earn => number % count,
-            // Half of all that is bought is bought in one of ten shops.
+            // Half of all purchases go to a tenth of the shops.
             BorrowerAction::Shop => {
                 let mut random = self.random(number);
                 let hot_count = (count / 10).max(1);
@@ -143,7 +144,7 @@ impl BorrowerCommands {
         Random::for_batch(self.borrowers.seed ^ (day << 40), number)
     }
 
-    /// What a transfer moves, in fen.
+    /// Returns the amount of a transfer, in fen.
     pub fn amount(&self, number: u64) -> u64 {
         match self.action {
             BorrowerAction::Earn => SALARY,

@@ -1,15 +1,17 @@
-//! `shenzhen`: a month in a city whose people came from elsewhere, one deposit account and one loan for each of them.
+//! `shenzhen`: one month of banking for a city's migrant population, with one deposit account and one loan
+//! per person.
 //!
-//! 11,679,400 people lived in Shenzhen without being registered there in 2024; a large digital lender pays out 900,000
-//! loans a day. The whole is scaled by the number of borrowers alone. Their first loans are paid out over March, so
-//! that a thirtieth of them falls due on each day of April; April is what is measured, day by day: some take a further
-//! loan, a quarter buys something in the evening, and the day is closed. On the tenth everybody is paid, and if the
-//! books are on several nodes the leader of the first shard is killed in the middle of it and started again; on the
-//! evening of Saturday the eighteenth everybody shops. All the month customers pay one another, a few hundred times a
-//! second: how long they wait is the report's latency.
+//! In 2024, 11,679,400 people lived in Shenzhen without being registered there; a large digital lender
+//! disburses 900,000 loans a day. The scenario scales only with the number of borrowers. First loans are
+//! disbursed throughout March, so that a thirtieth falls due on each day of April. April is measured day by
+//! day: some borrowers take another loan, a quarter make a purchase in the evening, and the day is closed.
+//! Salaries are paid on the 10th; on a multi-node cluster, the first shard's leader is killed and restarted
+//! halfway through. All borrowers shop on the evening of Saturday the 18th. Throughout the month, customers
+//! pay each other a few hundred times per second, and the report gives the latency of these payments.
 //!
-//! **Invariants.** Who is poor (one in a hundred) has spent the loan, earns nothing and buys nothing, so day-end finds
-//! nothing to collect; of everybody else it collects in full. The check re-adds every answer, as for any scenario.
+//! **Invariants.** One borrower in a hundred is insolvent: they have spent the loan, have no income and buy
+//! nothing, so day-end collects nothing from them. It collects in full from all others. As in every scenario,
+//! verification sums all responses again.
 
 use super::kill::{self, ResponseTracker};
 use super::lending::{ClosedDay, Lending, LendingTally, CpuMeter, add_series, summarize_day_ends};
@@ -21,25 +23,25 @@ use crate::deployment::Deployment;
 use crate::timing::Timing;
 use std::time::{Duration, Instant};
 
-/// Loans that a large digital lender pays out a day.
+/// Loans that a large digital lender disburses per day.
 const LOANS_PER_DAY: u64 = 900_000;
 
-/// Customers' payments beside it all, a second.
+/// Background customer payments per second.
 const BACKGROUND_RATE: u64 = 200;
 
-/// Days of April.
+/// Days in April.
 const DAYS: u64 = 30;
 
-/// Everybody is paid.
+/// The day of April on which salaries are paid.
 const SALARY_DAY: u64 = 10;
 
-/// Everybody shops: a Saturday.
+/// The day of April, a Saturday, on which all borrowers shop.
 const SHOPPING_DAY: u64 = 18;
 
-/// On other evenings one in so many does.
+/// On other evenings, one in this many borrowers shops.
 const SHOPS_ONE_IN: u64 = 4;
 
-/// What is done over and over.
+/// Accumulated statistics for one recurring kind of operation.
 #[derive(Clone, Default)]
 struct PhaseStats {
     name: &'static str,
@@ -64,7 +66,7 @@ impl PhaseStats {
     }
 }
 
-/// A month under way.
+/// The state of a month in progress.
 struct Month<'a> {
     lending: &'a Lending<'a>,
     salaries: PhaseStats,
@@ -75,7 +77,7 @@ struct Month<'a> {
     gap_ms: Option<f64>,
 }
 
-/// Lives through the month.
+/// Runs the month.
 pub(super) fn run_month(
     lending: &Lending<'_>,
     tally: &mut LendingTally,
@@ -134,7 +136,7 @@ impl Month<'_> {
         Ok(())
     }
 
-    /// The next of the borrowers, round and round, take a further loan.
+    /// Disburses additional loans to the next borrowers, in round-robin order.
     fn lend(&mut self, april_day: u64, tally: &mut LendingTally) -> LoadResult<()> {
         let lending = self.lending;
         let borrower_count = lending.plan.loans;
@@ -151,7 +153,7 @@ impl Month<'_> {
         Ok(())
     }
 
-    /// Kills the leader when half of it is done, if there are others.
+    /// Pays salaries. On a multi-node cluster, kills the leader halfway through.
     fn pay_salaries(&mut self, orders: &BorrowerCommands, tally: &mut LendingTally) -> LoadResult<()> {
         let lending = self.lending;
         let Deployment::Nodes { processes, cluster, .. } = lending.site else {
@@ -161,7 +163,7 @@ impl Month<'_> {
         let pace = &pace;
         let result = std::thread::scope(|scope| {
             let killer = scope.spawn(move || {
-                // An error is the end of the load before its half.
+                // A receive error means that the load ended before the halfway point.
                 halfway.recv()
                     .map_err(|_| LoadError::Process("the salaries ended before the kill".to_owned()))?;
                 let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);

@@ -1,7 +1,8 @@
-//! The scenario of decisions: each client asks for one loan after the other, and has it when the answer comes.
+//! The decisions scenario: each client applies for one loan after another, and the loan is disbursed by the
+//! time the response arrives.
 //!
-//! The latency runs from the line of JSON with all features to the answer that says decided, recorded and paid out. What a lender's
-//! system needs to make that line is not in it.
+//! Latency is measured from the JSON line with all features to the response confirming that the loan was
+//! decided, recorded and disbursed. It excludes the time that a lender's system needs to produce that line.
 
 use super::{Plan, finalize_report, measure_disk};
 use crate::decisions::Applicants;
@@ -28,16 +29,16 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-/// Cases before the clock starts, at most.
+/// Maximum number of warm-up cases before timing starts.
 const WARM_UP_MAX: u64 = 2_000;
 
-/// What some clients were answered.
+/// The results received by one or more clients.
 #[derive(Default)]
 struct DecisionResults {
     timing: Timing,
-    /// Cases whose money is paid out.
+    /// Cases whose loan was disbursed.
     disbursed: Vec<u64>,
-    /// How often each status came instead.
+    /// The count of each status for the other cases.
     rejected: BTreeMap<String, u64>,
     client_cpu: Duration,
 }
@@ -53,7 +54,7 @@ impl DecisionResults {
     }
 }
 
-/// Clients and what they share.
+/// The state shared by the client threads.
 struct Driver<'a> {
     plan: &'a Plan,
     applicants: &'a Applicants,
@@ -81,7 +82,7 @@ impl Driver<'_> {
         Ok(all)
     }
 
-    /// One client: the next case is sent when the one before is answered.
+    /// Runs one closed-loop client: each case is sent after the previous response.
     fn run_client(&self) -> LoadResult<DecisionResults> {
         let (mut results, mut scratch) = (DecisionResults::default(), Scratch::default());
         let decider = self.service.decider();
@@ -121,10 +122,11 @@ impl Driver<'_> {
     }
 }
 
-/// Runs it from empty books to the check.
+/// Runs the scenario from an empty ledger through to verification.
 ///
 /// # Errors
-/// A fault of the place, the ledger or the cluster. Books that do not hold what was acknowledged are in the report.
+/// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
+/// the acknowledged results are listed in the report instead.
 pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     if host.external.is_some() {
@@ -182,7 +184,7 @@ fn count(cases: &[u64]) -> u64 {
     u64::try_from(cases.len()).unwrap_or(u64::MAX)
 }
 
-/// The product, and the first business date.
+/// Creates the product and sets the first business date.
 fn open_lending(site: &Deployment) -> LoadResult<()> {
     let put = LoanCommand::PutProduct(Box::new(Applicants::product()));
     let LoanReply::Product(outcome) = site.target().loan(&put)? else {

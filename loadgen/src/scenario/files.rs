@@ -1,12 +1,14 @@
-//! The scenario of payment files: from a file on disk to durable outcomes, and what that does to everybody else.
+//! The payment file scenario: measures the time from a file on disk to durable outcomes, and the impact on
+//! online traffic.
 //!
-//! The file holds an item for each borrower of [`crate::loans`]: pay-outs as CSV or pain.001, or the first instalments
-//! as CSV or pain.008. First it is done alone, against the clock, from the copy and the check to the last outcome.
-//! Then a quarter as many items go beside single transfers that come at a set rate, whose latency is held against what
-//! it was while nothing else ran. Then the books must hold what the files say, and every item be taken.
+//! The file has one item per borrower of [`crate::loans`]: disbursements as CSV or pain.001, or first
+//! instalments as CSV or pain.008. It is first processed alone and timed, from copying and validation to the
+//! last outcome. Then a file a quarter the size runs alongside single transfers at a fixed rate, whose
+//! latency is compared with their latency on an idle system. Finally the ledger must match the files, and
+//! every item must have been accepted.
 //!
-//! Files are made and on disk before the clock runs, and latencies are taken once the books have put away what came before: what
-//! a bench itself writes is nobody's file.
+//! Files are generated and synced before timing starts, and latencies are measured only after the ledger has
+//! flushed earlier work, so that the benchmark's own writes are not attributed to a file.
 
 use super::{Plan, finalize_report, measure_disk};
 use crate::drive::{DriveResult, LoadConfig, drive, open_accounts, open_all};
@@ -33,28 +35,28 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// The day of March on which loans are paid out.
+/// The day of March on which loans are disbursed.
 const DISBURSED_ON: u64 = 14;
 
-/// The day on which their first instalments fall due, counted from the first of March.
+/// The due date of their first instalments, in days since 1 March.
 const DUE_ON: u64 = DISBURSED_ON + 31;
 
-/// Of the timed file's items, so many a hundred go beside online traffic.
+/// Size of the file that runs alongside online traffic, as a percentage of the timed file.
 const CONCURRENT_FILE_PERCENT: u64 = 25;
 
-/// Single transfers a second, if nobody says otherwise.
+/// Default rate of single transfers per second.
 const ONLINE_RATE: u64 = 1_000;
 
-/// How long these run alone, if nobody says otherwise.
+/// Default duration for which single transfers run alone.
 const BASELINE_DURATION: Duration = Duration::from_secs(5);
 
-/// The books are quiet once they write less than this in so long; they are not waited for without end, as a cluster always
-/// writes something.
+/// The ledger counts as idle once it writes fewer than this many bytes per interval. The wait is bounded,
+/// because a cluster always writes something.
 const IDLE_BYTES_MAX: u64 = 1 << 20;
 const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Accounts between which they go.
+/// Number of accounts used by single transfers.
 const CUSTOMERS: u64 = 1_000;
 
 impl FileKind {
@@ -74,23 +76,24 @@ impl FileKind {
     }
 }
 
-/// Where the items go, and how else the books are reached.
+/// The context of a payment file run: the ledger that receives the items, and other access to it.
 struct FileBench<'a> {
     plan: &'a Plan,
     borrowers: Borrowers,
-    /// Between whom single transfers go.
+    /// The workload of single transfers.
     customers: Workload,
     books: &'a (dyn PaymentLedger + Sync),
     site: &'a Deployment,
-    /// A folder for files and outcomes.
+    /// The directory for files and outcomes.
     directory: PathBuf,
     reporter: &'a dyn ProgressWatch,
 }
 
-/// Runs the scenario from empty books to the check.
+/// Runs the scenario from an empty ledger through to verification.
 ///
 /// # Errors
-/// A fault of the place, the ledger or a process. Books that do not hold what was acknowledged are in the report.
+/// Returns an error if the data directory, the ledger or a process fails. Mismatches between the ledger and
+/// the acknowledged results are listed in the report instead.
 pub(super) fn run(plan: &Plan, host: RunHost<'_>, reporter: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     if host.external.is_some() {
@@ -134,7 +137,7 @@ fn process_error(error: &dyn std::fmt::Display) -> LoadError {
     LoadError::Process(error.to_string())
 }
 
-/// A file as a bank has it.
+/// A generated payment file.
 struct GeneratedFile {
     kind: FileKind,
     name: &'static str,
@@ -143,7 +146,7 @@ struct GeneratedFile {
     on: u64,
 }
 
-/// How a file went.
+/// The timings and outcome of processing a file.
 struct FileResult {
     check: Duration,
     total: Duration,
@@ -214,7 +217,7 @@ impl FileBench<'_> {
         self.check(report, [&baseline, &concurrent])
     }
 
-    /// Every item was taken, and every account holds what the files say.
+    /// Checks that every item was accepted and that every balance matches the files.
     fn check(&self, report: &mut RunReport, online: [&DriveResult; 2]) -> LoadResult<()> {
         let mut expected = Expected::new(self.borrowers);
         expected.add_all(BorrowerAction::Disburse { round: 0 });
@@ -235,7 +238,7 @@ impl FileBench<'_> {
         Ok(())
     }
 
-    /// The product, all accounts, and the day.
+    /// Creates the product and all accounts, and sets the business date.
     fn open(&self) -> LoadResult<()> {
         self.site.target().loan(&LoanCommand::PutProduct(Box::new(self.borrowers.product())))?;
         open_accounts(self.site.target(), &self.customers, &NoProgress)?;
@@ -244,7 +247,7 @@ impl FileBench<'_> {
         self.close(DISBURSED_ON - 1)
     }
 
-    /// Closes days, chunk by chunk, up to one.
+    /// Closes business days, chunk by chunk, up to and including `through`.
     fn close(&self, through: u64) -> LoadResult<()> {
         let through = BusinessDate::new(day(through).number());
         while self.books.business_date().map_err(|error| process_error(&error))?.is_none_or(|date| date <= through) {
@@ -268,7 +271,7 @@ impl FileBench<'_> {
         }
     }
 
-    /// Makes a file of some borrowers' items.
+    /// Generates a file with the items of a range of borrowers.
     fn generate(&self, kind: FileKind, name: &'static str, numbers: Range<u64>, on: u64) -> LoadResult<GeneratedFile> {
         std::fs::create_dir_all(&self.directory).map_err(|error| file_error(&self.directory, error))?;
         let path = self.directory.join(name);
@@ -276,7 +279,7 @@ impl FileBench<'_> {
         Ok(GeneratedFile { kind, name, path, bytes, on })
     }
 
-    /// Lets the books put away what came before.
+    /// Waits for the ledger to flush earlier writes.
     fn wait_until_idle(&self) {
         self.reporter.step("quiet", IDLE_TIMEOUT.as_secs());
         let (started, mut written) = (Instant::now(), self.site.usage().written);
@@ -290,7 +293,7 @@ impl FileBench<'_> {
         }
     }
 
-    /// Takes a file from where it lies to its last outcome.
+    /// Processes a file, from reading it to its last outcome.
     fn process(&self, generated: &GeneratedFile) -> LoadResult<FileResult> {
         run_at_low_priority(|| self.process_file(generated))
     }
@@ -328,7 +331,7 @@ impl FileBench<'_> {
     }
 }
 
-/// The number after the last single transfer of a run.
+/// Returns the number after the last single transfer of a run.
 fn sent_until(result: &DriveResult) -> u64 {
     result.sent.iter().map(|sent| sent.end).max().unwrap_or(0)
 }
@@ -337,7 +340,7 @@ fn file_error(path: &Path, error: io::Error) -> LoadError {
     LoadError::File { path: path.to_owned(), error }
 }
 
-/// What a file says of one borrower.
+/// One borrower's item in a file.
 struct BorrowerLine {
     number: u64,
     account: String,

@@ -1,9 +1,9 @@
-//! Nodes of a cluster of this machine are killed under load.
+//! Kills nodes of a local cluster under load.
 //!
-//! `failover` kills the leader of the first shard with SIGKILL when half is done, and says how long nothing was
-//! answered; `restart` kills all nodes, starts them again, and says when the first command was answered. Both go on
-//! with the load, so what was under way at the kill is asked again under the same ids, and the check proves that it
-//! was done once.
+//! `failover` kills the first shard's leader with SIGKILL halfway through and reports how long no response
+//! arrived. `restart` kills all nodes, restarts them and reports the time to the first response. Both
+//! continue the load, so requests in flight at the kill are retried with the same ids, and verification
+//! proves that each was applied once.
 
 use super::{Plan, Scenario};
 use crate::ProgressWatch;
@@ -17,16 +17,16 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::{Duration, Instant};
 
-/// The group of the first shard; group 0 is the directory.
+/// The first shard's group; group 0 is the cluster directory.
 const FIRST_SHARD: u32 = 1;
 
-/// Notes when answers come, and tells when enough are there.
+/// Tracks the gaps between responses, and signals when enough have arrived.
 pub(super) struct ResponseTracker<'a> {
     progress: &'a dyn ProgressWatch,
     start: Instant,
-    /// When the last answer came, in microseconds from the start.
+    /// The time of the last response, in microseconds since the start.
     last_response_us: AtomicU64,
-    /// The longest time without an answer since the kill.
+    /// The longest gap between responses since the kill.
     longest_gap_us: AtomicU64,
     done: AtomicU64,
     half: u64,
@@ -34,7 +34,7 @@ pub(super) struct ResponseTracker<'a> {
 }
 
 impl<'a> ResponseTracker<'a> {
-    /// Tells when `half` things are done.
+    /// Creates a tracker whose receiver is signalled once `half` items are done.
     pub(super) fn new(half: u64, progress: &'a dyn ProgressWatch) -> (Self, Receiver<()>) {
         let (reached, receiver) = channel();
         let tracker = Self {
@@ -53,20 +53,20 @@ impl<'a> ResponseTracker<'a> {
         u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
-    /// From here on gaps count.
+    /// Starts measuring gaps from now on.
     pub(super) fn reset_gap(&self) {
         self.longest_gap_us.store(0, Ordering::Relaxed);
     }
 
-    /// The longest time without an answer since the mark, in milliseconds.
+    /// Returns the longest gap between responses since the last reset, in milliseconds.
     pub(super) fn gap_ms(&self) -> f64 {
         Duration::from_micros(self.longest_gap_us.load(Ordering::Relaxed)).as_secs_f64() * 1_000.0
     }
 
-    /// Threads that wait for the half wait no longer.
+    /// Wakes the thread that waits for the halfway point.
     pub(super) fn signal(&self) {
         if let Some(sender) = self.reached.lock().unwrap_or_else(std::sync::PoisonError::into_inner).take() {
-            // Nobody listens any more when the run has failed.
+            // The receiver is gone if the run has failed.
             let _ignored = sender.send(());
         }
     }
@@ -91,7 +91,7 @@ impl ProgressWatch for ResponseTracker<'_> {
     }
 }
 
-/// Drives the load, and kills the leader, or everybody, when half of it is done.
+/// Drives the load and kills the leader, or all nodes, halfway through.
 pub(super) fn kill_mid_load(
     plan: &Plan,
     processes: &mut LocalCluster,
@@ -115,7 +115,7 @@ pub(super) fn kill_mid_load(
         killed?;
         result?
     })?;
-    // The check asks every member.
+    // Verification queries every replica.
     (0..processes.size()).try_for_each(|index| processes.start_node(index))?;
     if plan.scenario == Scenario::Restart {
         report.ready_ms = Some(tracker.gap_ms());
@@ -139,7 +139,7 @@ fn kill(
     leader(processes, cluster, tracker).map(|_| ())
 }
 
-/// Kills the leader of the first shard, and says where it was.
+/// Kills the first shard's leader and returns its index.
 pub(super) fn leader(
     processes: &mut LocalCluster,
     cluster: &Cluster,

@@ -1,9 +1,9 @@
-//! The scenarios of loans: paying out, paying back, and closing days while customers' transfers run.
+//! The loan scenarios: disbursement, repayment, and day-end concurrent with customer transfers.
 //!
-//! Each borrower has a deposit account and one loan ([`crate::loans`]). `disburse` pays all loans out on one day;
-//! `repay` lets every borrower pay the first instalment on its day; `day-end` spreads the loans over thirty due days,
-//! lets one borrower in a hundred spend the money, and closes half of April with a trickle of transfers beside it.
-//! `shenzhen` is a whole month of it all ([`super::city`]).
+//! Each borrower has a deposit account and one loan ([`crate::loans`]). `disburse` disburses all loans on one
+//! day. `repay` has every borrower pay the first instalment on its due date. `day-end` spreads the loans over
+//! thirty due dates, has one borrower in a hundred spend the money, and closes half of April with background
+//! transfers running. `shenzhen` combines all of this into a full month ([`super::city`]).
 
 use super::{Plan, Scenario, city, finalize_report, events_max, measure_disk};
 use crate::check;
@@ -24,19 +24,20 @@ use fen_ledger::{BusinessDate, LoanCommand, LoanReply};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-/// The day of March on which all loans are paid out, where they are not spread: due on the fifteenth of April.
+/// The day of March on which all loans are disbursed, unless they are spread out. They fall due on 15 April.
 const DISBURSEMENT_DAY: u64 = 14;
 
-/// The days closed while the clock runs: those of April up to this one.
+/// Number of April days whose day-end is timed.
 const MEASURED_DAYS: u64 = 15;
 
-/// Customers' transfers beside a day-end, a second.
+/// Background customer transfers per second during day-end.
 pub(super) const BACKGROUND_RATE: u64 = 1_000;
 
-/// Accounts between which these go. After them come as many employers and shops.
+/// Number of accounts used by background transfers. The same number of employer and shop accounts follows
+/// them.
 const CUSTOMERS: u64 = 1_000;
 
-/// A run under way.
+/// The context of a loan scenario run.
 pub(super) struct Lending<'a> {
     pub(super) plan: &'a Plan,
     pub(super) site: &'a Deployment,
@@ -44,19 +45,20 @@ pub(super) struct Lending<'a> {
     pub(super) progress: &'a dyn ProgressWatch,
 }
 
-/// What was answered.
+/// The expected state, accumulated from the responses.
 pub(super) struct LendingTally {
     borrowers: Expected,
-    /// Customers' transfers beside it all.
+    /// The expected state of the background customer transfers.
     customers: check::Expected,
-    /// The number of the next of these.
+    /// The number of the next background transfer.
     next: u64,
 }
 
-/// Runs a scenario of loans from empty books to the check.
+/// Runs a loan scenario from an empty ledger through to verification.
 ///
 /// # Errors
-/// A fault of the place, the ledger or the cluster. Books that do not hold what was acknowledged are in the report.
+/// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
+/// the acknowledged results are listed in the report instead.
 pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     if host.external.is_some() {
@@ -98,7 +100,7 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
     Ok(report)
 }
 
-/// The transfers that run beside everything.
+/// Returns the workload of background transfers.
 pub(super) fn customers(plan: &Plan) -> Workload {
     Workload {
         seed: plan.seed,
@@ -114,7 +116,7 @@ pub(super) fn customers(plan: &Plan) -> Workload {
 }
 
 impl Lending<'_> {
-    /// The product, the borrowers' accounts and everybody else's.
+    /// Creates the product, the borrowers' accounts and all other accounts.
     fn open(&self) -> LoadResult<()> {
         let put = LoanCommand::PutProduct(Box::new(self.borrowers.product()));
         let LoanReply::Product(outcome) = self.site.target().loan(&put)? else {
@@ -129,14 +131,14 @@ impl Lending<'_> {
         open_all(self.site.target(), self.borrowers.accounts(), self.progress)
     }
 
-    /// An act of some borrowers on a business date, counted from the first of March.
+    /// Returns the commands for an action by some borrowers on a business date, given in days since 1 March.
     pub(super) fn commands(&self, action: BorrowerAction, on: u64, selection: BorrowerRange) -> BorrowerCommands {
         let batch = if action.is_loan_command() { self.plan.batch } else { events_max() };
         let others = (self.plan.base() + CUSTOMERS, CUSTOMERS);
         BorrowerCommands { borrowers: self.borrowers, action, range: selection, business_date: business_date(on), batch, counterparties: others }
     }
 
-    /// Sends a stream, and takes what was answered into account.
+    /// Sends a command stream and adds the responses to the tally.
     pub(super) fn send(
         &self,
         commands: &BorrowerCommands,
@@ -160,12 +162,12 @@ impl Lending<'_> {
         Ok(result)
     }
 
-    /// Closes days up to one, counted from the first of March.
+    /// Closes business days up to and including `through`, given in days since 1 March.
     pub(super) fn close(&self, through: u64) -> LoadResult<ClosedDay> {
         close_days(self.site.target(), business_date(through))
     }
 
-    /// Does something while customers pay one another, `rate` times a second.
+    /// Runs `work` while customers pay each other `rate` times per second.
     pub(super) fn with_background<T>(
         &self,
         rate: u64,
@@ -181,7 +183,8 @@ impl Lending<'_> {
         Ok((output, with_background))
     }
 
-    /// Every borrower's first loan, paid out over March; those who are poor spend it. March is closed behind it.
+    /// Disburses every borrower's first loan over the course of March, has the insolvent borrowers spend it,
+    /// and closes March.
     pub(super) fn run_march(&self, tally: &mut LendingTally, report: &mut RunReport) -> LoadResult<()> {
         let before = self.site.usage().resident;
         self.progress.step("disburse", self.plan.loans);
@@ -252,7 +255,8 @@ impl Lending<'_> {
         Ok(())
     }
 
-    /// The books begin on the day of their first event, and a day-end takes them to any later one.
+    /// Advances to a business date. The ledger starts on the date of its first event; later dates are reached
+    /// by day-end.
     fn begin_day(&self, march_day: u64) -> LoadResult<()> {
         if march_day > 0 {
             self.close(march_day - 1)?;
@@ -269,14 +273,14 @@ impl Lending<'_> {
 }
 
 impl LendingTally {
-    /// So many days of April are closed. The day's last money is asked for on its evening: what fell due on the last
-    /// day closed is in.
+    /// Records that `days` days of April are closed. Day-end makes the day's final collection attempt, so
+    /// instalments due on the last closed day are included.
     pub(super) fn record_collections(&mut self, days: u64) {
         (0..days).for_each(|march_day| self.borrowers.collect(march_day));
     }
 }
 
-/// Does something while customers pay one another, `rate` times a second, from the `first` of their payments on.
+/// Runs `work` while customers pay each other `rate` times per second, starting with payment number `first`.
 pub(super) fn with_background_load<T>(
     target: &dyn Target,
     (stream, first): (&Workload, u64),
@@ -305,7 +309,7 @@ pub(super) fn with_background_load<T>(
     })
 }
 
-/// Closes days up to one.
+/// Closes business days up to and including `through`.
 pub(super) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResult<ClosedDay> {
     let command = LoanCommand::DayEnd { through, loans_max: 0 };
     let (started, mut closed) = (Instant::now(), ClosedDay::default());
@@ -313,7 +317,7 @@ pub(super) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResu
         let LoanReply::DayEnd(DayEndReply { outcome, is_done, loans, .. }) = target.loan(&command)? else {
             return Err(LoadError::Process("the answer is not one to a day-end".to_owned()));
         };
-        // An asking before this one may have closed it, and its answer been lost with a leader.
+        // An earlier attempt may have closed the day, and its response been lost in a failover.
         let is_closed = outcome.status == LoanStatus::DayAlreadyClosed;
         if outcome.status != LoanStatus::Created && !is_closed {
             return Err(LoadError::Process(format!("day-end was answered {}", outcome.status.name())));
@@ -327,24 +331,24 @@ pub(super) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResu
     }
 }
 
-/// A business date, counted from the first of March.
+/// Returns the business date for a number of days since 1 March.
 fn business_date(march_day: u64) -> BusinessDate {
     BusinessDate::new(day(march_day).number())
 }
 
-/// Processor time from a moment on.
+/// Measures CPU time from a starting point.
 pub(super) struct CpuMeter {
     ledger: Duration,
     client: Duration,
 }
 
 impl CpuMeter {
-    /// From now on.
+    /// Starts measuring now.
     pub(super) fn start(site: &Deployment) -> Self {
         Self { ledger: site.usage().cpu, client: process_cpu() }
     }
 
-    /// Seconds of everybody, and of these the clients'.
+    /// Returns the total CPU seconds and the clients' share of them.
     pub(super) fn end(&self, site: &Deployment, result: &DriveResult) -> (f64, f64) {
         let ledger = site.usage().cpu.saturating_sub(self.ledger).as_secs_f64();
         if !site.has_separate_client() {
@@ -355,7 +359,7 @@ impl CpuMeter {
     }
 }
 
-/// One close of one day.
+/// Statistics of one day-end.
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct ClosedDay {
     pub(super) elapsed: Duration,
@@ -378,7 +382,7 @@ pub(super) fn add_series(report: &mut RunReport, timing: &Timing) {
     report.slices = timing.slices().to_vec();
 }
 
-/// Days that were closed, as a report tells them.
+/// Adds the day-end statistics to the report.
 pub(super) fn summarize_day_ends(report: &mut RunReport, closed: &[ClosedDay]) {
     let elapsed: Duration = closed.iter().map(|day| day.elapsed).sum();
     report.done = closed.iter().map(|day| day.loans).sum();

@@ -1,4 +1,4 @@
-//! The scenarios of transfers: large batches, single ones, and reservations with reads beside them.
+//! The transfer scenarios: large batches, single transfers, and pending transfers with concurrent reads.
 
 use super::{Plan, Scenario, finalize_report, kill, measure_disk};
 use crate::ProgressWatch;
@@ -11,10 +11,11 @@ use crate::report::{RunReport, rate, rounded};
 use crate::deployment::{RunHost, Deployment};
 use crate::workload::Workload;
 
-/// Runs a scenario from empty books to the check.
+/// Runs a scenario from an empty ledger through to verification.
 ///
 /// # Errors
-/// A fault of the place, the ledger or the cluster. Books that do not hold what was acknowledged are in the report.
+/// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
+/// the acknowledged results are listed in the report instead.
 pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     let site = Deployment::open(plan, host)?;
@@ -99,7 +100,7 @@ pub(super) fn fill_report(report: &mut RunReport, warm_up: &DriveResult, result:
     report.slices = result.timing.slices().to_vec();
 }
 
-/// What the books must hold, by the answers.
+/// Returns the expected ledger state, derived from the responses.
 fn expected(workload: &Workload, runs: &[&DriveResult]) -> Expected {
     let mut expected = Expected::new(*workload);
     for result in runs {

@@ -1,4 +1,4 @@
-//! The scenario of receivables: claims are confirmed, then parts of them change hands as fast as it goes.
+//! The receivables scenario: claims are confirmed, then shares of them are transferred as fast as possible.
 
 use super::{Plan, finalize_report, posting, measure_disk};
 use crate::drive::{LoadConfig, drive, open_accounts};
@@ -10,10 +10,11 @@ use crate::deployment::{RunHost, Deployment};
 use crate::stream::CommandStream;
 use crate::{ProgressWatch, NoProgress};
 
-/// Runs it from empty books to the check.
+/// Runs the scenario from an empty ledger through to verification.
 ///
 /// # Errors
-/// A fault of the place, the ledger or the cluster. Books that do not hold what was acknowledged are in the report.
+/// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
+/// the acknowledged results are listed in the report instead.
 pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     let site = Deployment::open(plan, host)?;

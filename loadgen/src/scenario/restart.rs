@@ -1,9 +1,10 @@
-//! A process is killed under load, and another one opens its books.
+//! Kills a process under load and reopens its ledger in another.
 //!
-//! Three processes: the one that watches; one that opens the accounts, sends batches and writes the number of each
-//! batch that was answered, until it is killed with SIGKILL; and one that opens the directory and says when it has
-//! answered a first question. Then the watcher opens the books itself. Every batch whose number came through the pipe
-//! must be there; a batch that was under way may be there as a whole, or not at all.
+//! Three processes take part. A supervisor starts a load process, which opens the accounts, sends batches and
+//! prints the number of each acknowledged batch until it is killed with SIGKILL. A third process opens the
+//! directory and reports when it has served its first query. The supervisor then opens the ledger itself.
+//! Every batch whose number came through the pipe must exist; a batch that was in flight must exist either
+//! completely or not at all.
 
 use super::{Plan, measure_directory};
 use crate::rejections::RejectionCounts;
@@ -24,16 +25,16 @@ use std::time::{Duration, Instant};
 const SETTING: &str =
     "client and ledger in one process, which is killed with SIGKILL; another opens its directory";
 
-/// What a process of the scenario is started for.
+/// The role of a child process in this scenario.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RestartRole {
-    /// To send batches until it is killed.
+    /// Sends batches until it is killed.
     Load,
-    /// To open the directory and answer once.
+    /// Opens the directory and serves one query.
     Reopen,
 }
 
-/// `program` again, for a part of the plan on a directory.
+/// Builds the command that runs `program` in one role of the plan on a directory.
 fn command(program: &Path, plan: &Plan, part: RestartRole, data_dir: &Path) -> Command {
     let part = match part {
         RestartRole::Load => "load",
@@ -57,10 +58,10 @@ fn command(program: &Path, plan: &Plan, part: RestartRole, data_dir: &Path) -> C
     command
 }
 
-/// Plays a part, in a process that `run` started.
+/// Runs one role, in a process that `run` started.
 ///
 /// # Errors
-/// A fault of the ledger.
+/// Returns an error if the ledger fails.
 pub fn run_role(part: RestartRole, plan: &Plan, data_dir: &Path) -> LoadResult<()> {
     match part {
         RestartRole::Load => send(plan, data_dir),
@@ -68,20 +69,20 @@ pub fn run_role(part: RestartRole, plan: &Plan, data_dir: &Path) -> LoadResult<(
     }
 }
 
-/// Writes the numbers of answered batches to standard output.
+/// Writes the numbers of acknowledged batches to standard output.
 struct Pipe;
 
 impl ProgressWatch for Pipe {
     fn step(&self, _name: &'static str, _total: u64) {}
     fn done(&self, _count: u64) {}
 
-    /// Nobody reads any more: then nobody counts this batch as acknowledged.
+    /// If the pipe has no reader, the batch is simply not counted as acknowledged.
     fn batch_completed(&self, batch: u64) {
         let _ignored = writeln!(std::io::stdout(), "{batch}");
     }
 }
 
-/// Twice what is asked for is the end, in case nobody comes to kill it.
+/// Sends batches, stopping at twice the requested amount in case the process is never killed.
 fn send(plan: &Plan, data_dir: &Path) -> LoadResult<()> {
     let ledger = Ledger::open(data_dir)?;
     open_accounts(&ledger, &plan.workload(), &NoProgress)?;
@@ -110,7 +111,7 @@ fn reopen(plan: &Plan, data_dir: &Path) -> LoadResult<()> {
         .map_err(|error| LoadError::Process(format!("the watcher is gone: {error}")))
 }
 
-/// A process that is killed when the watcher lets go of it.
+/// A child process that is killed on drop.
 struct Process {
     child: Child,
     lines: std::io::Lines<BufReader<ChildStdout>>,
@@ -131,7 +132,7 @@ impl Process {
     }
 
     fn kill(&mut self) {
-        // It may have ended by itself; either way it is waited for.
+        // The process may have exited already; wait for it either way.
         let _killed = self.child.kill();
         let _status = self.child.wait();
     }
@@ -143,16 +144,16 @@ impl Drop for Process {
     }
 }
 
-/// What came through the pipe.
+/// The acknowledgements read from the pipe.
 struct Acknowledged {
     batches: BTreeSet<u64>,
-    /// From the first answer to the kill.
+    /// Time from the first acknowledgement to the kill.
     elapsed: Duration,
-    /// What was answered in that time.
+    /// Transfers acknowledged in that time.
     done: u64,
 }
 
-/// Lets the load run until enough is acknowledged, kills it, and reads what it still had said.
+/// Runs the load until enough batches are acknowledged, kills it, and reads its remaining output.
 fn load_and_kill(plan: &Plan, mut process: Process, progress: &dyn ProgressWatch) -> LoadResult<Acknowledged> {
     let mut batches = BTreeSet::new();
     let mut first = None;
@@ -178,7 +179,8 @@ fn load_and_kill(plan: &Plan, mut process: Process, progress: &dyn ProgressWatch
 /// Runs the scenario.
 ///
 /// # Errors
-/// A fault of the place, a process or the ledger. What was acknowledged and is not there is in the report.
+/// Returns an error if the data directory, a process or the ledger fails. Acknowledged batches that are
+/// missing are listed in the report instead.
 pub(super) fn run(plan: &Plan, program: &Path, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     let data_dir = RunDir::open(plan.data.as_deref())?;
@@ -215,7 +217,7 @@ pub(super) fn run(plan: &Plan, program: &Path, progress: &dyn ProgressWatch) -> 
     Ok(report)
 }
 
-/// Every acknowledged batch, and those under way that made it.
+/// Returns the expected state: every acknowledged batch, plus the in-flight batches that were committed.
 fn expected(plan: &Plan, acknowledged: &BTreeSet<u64>, ledger: &Ledger) -> LoadResult<Expected> {
     let workload = plan.workload();
     let (mut expected, rejections) = (Expected::new(workload), RejectionCounts::default());

@@ -1,11 +1,11 @@
-//! The scenario of interest: savings accounts of a city, whose quarter ends.
+//! The interest scenario: quarter-end for a city's savings accounts.
 //!
-//! Everybody saves something on the first of January and something more in the middle of February. Then the rate changes for the next
-//! quarter, the last day of March is closed with a trickle of transfers beside it, which posts the interest of all accounts, and the
-//! first day of April, on which nothing is posted.
+//! Every saver makes a deposit on 1 January and another in mid-February. Then the rate for the next quarter
+//! is changed, and 31 March is closed with background transfers running, which posts interest to all
+//! accounts. Finally 1 April is closed, which posts nothing.
 //!
-//! **Invariants.** What everybody earned is reckoned here by one division, without the ledger's own calculation, so that the check does
-//! not believe the code that it checks.
+//! **Invariants.** Each saver's interest is calculated here with a single division, independently of the
+//! ledger, so that verification does not rely on the code under test.
 
 use super::lending::{ClosedDay, CpuMeter, BACKGROUND_RATE, close_days, customers, add_series, with_background_load};
 use super::{Plan, finalize_report, measure_disk};
@@ -30,17 +30,17 @@ use fen_ledger::{
 use fen_terms::Day;
 use std::time::{Duration, Instant};
 
-/// The product of all accounts.
+/// The product id of all accounts.
 const PRODUCT: u128 = 201;
 
-/// Savers are counted from here on, behind everybody else.
+/// The first saver's account number, above all other accounts.
 const FIRST_SAVER: u64 = 1 << 38;
 
-/// A yuan's interest a day at 3.65 % a year of 365 days is a ten-thousandth of it.
+/// At 3.65 % per 365-day year, one day's interest is a ten-thousandth of the balance.
 const RATE: &str = "3.65";
 const DAYS: [u64; 2] = [90, 45];
 
-/// The people whose accounts earn.
+/// The holders of the interest-bearing accounts.
 #[derive(Clone, Copy)]
 struct Savers {
     seed: u64,
@@ -53,18 +53,18 @@ impl Savers {
         account_id(self.base + FIRST_SAVER + number)
     }
 
-    /// Where their money comes from.
+    /// Returns the account that funds the deposits.
     fn vault(&self) -> Account {
         account(self.base + FIRST_SAVER - 1)
     }
 
-    /// What somebody saves on the first day, and later.
+    /// Returns a saver's first and second deposit.
     fn deposits(&self, number: u64) -> [u64; 2] {
         let mut random = Random::for_batch(self.seed, number);
         [100_000 + random.below(9_900_000), 1 + random.below(100_000)]
     }
 
-    /// The quarter's interest, rounded half up.
+    /// Returns a saver's interest for the quarter, rounded half up.
     fn interest(&self, number: u64) -> u64 {
         let [first, later] = self.deposits(number);
         (first * DAYS[0] + later * DAYS[1] + 5_000) / 10_000
@@ -78,11 +78,11 @@ impl Savers {
     }
 }
 
-/// What all savers do, one after the other.
+/// One step that is applied to every saver in turn.
 #[derive(Clone, Copy)]
 struct SavingStep {
     savers: Savers,
-    /// Which of the sums is saved; none where the account begins to earn.
+    /// Which deposit is made, or `None` for opening the deposit agreement.
     round: Option<usize>,
 }
 
@@ -143,7 +143,7 @@ fn date(text: &str) -> BusinessDate {
     BusinessDate::new(day(text).number())
 }
 
-/// The terms of all accounts, with another rate from each of some days on.
+/// Returns the product of all accounts, with rate changes effective from the given dates.
 fn product(changes: &[(&str, &str)]) -> DepositProduct {
     let simple = |rate: &str| DepositTerms::simple(AnnualRate::parse(rate).expect("a rate"));
     let change = |(on, rate): &(&str, &str)| RateChange { on: day(on), tiers: simple(rate).tiers };
@@ -155,7 +155,7 @@ fn product(changes: &[(&str, &str)]) -> DepositProduct {
     DepositProduct { id: PRODUCT, ledger: YUAN, terms, charges: Charges::default(), dormant_after: 0 }
 }
 
-/// Puts terms in force; says how long that took.
+/// Applies the product terms and returns how long that took.
 fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Duration> {
     let body = AgreementCommand::PutProduct(Box::new(product(changes))).encode();
     let started = Instant::now();
@@ -169,10 +169,11 @@ fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Dura
     Ok(started.elapsed())
 }
 
-/// Runs the scenario from empty books to the check.
+/// Runs the scenario from an empty ledger through to verification.
 ///
 /// # Errors
-/// A fault of the place, the ledger or the cluster. Books that do not hold what was acknowledged are in the report.
+/// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
+/// the acknowledged results are listed in the report instead.
 pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     if host.external.is_some() {
@@ -234,7 +235,7 @@ fn phases(accounts: u64, closed: &ClosedDay, ordinary_day: &ClosedDay, rates: Du
     ]
 }
 
-/// Accounts, deposits, and what everybody saves, up to the last day of March.
+/// Opens the accounts and deposit agreements, makes all deposits, and advances to 31 March.
 fn run_until_quarter_end(
     plan: &Plan,
     site: &Deployment,
@@ -272,7 +273,7 @@ fn run_until_quarter_end(
     Ok(())
 }
 
-/// Savers whose accounts do not hold what they saved and earned.
+/// Returns an error message for each saver whose balance is not their deposits plus interest.
 fn compare(target: &dyn Target, savers: Savers, progress: &dyn ProgressWatch) -> LoadResult<Vec<String>> {
     let mut errors = Vec::new();
     for from in (0..savers.count).step_by(EVENTS_MAX) {

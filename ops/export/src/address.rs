@@ -1,4 +1,5 @@
-//! Where books are, as every tool is told on its command line: a data directory, or a running cluster.
+//! The location of a ledger as every tool takes it on the command line: a data directory or a running
+//! cluster.
 
 use clap::Args;
 use std::path::PathBuf;
@@ -18,7 +19,7 @@ pub struct Address {
 }
 
 impl Address {
-    /// Whether neither a directory nor a cluster is named.
+    /// Returns whether neither a directory nor a cluster is specified.
     pub fn is_missing(&self) -> bool {
         self.data.is_none() && self.endpoint.is_empty()
     }

@@ -1,7 +1,8 @@
-//! Deposits and customers as tables, for supervisors and queries, as they stand on the business date.
+//! Deposits and customers as of the business date, as tables for regulators and queries.
 //!
-//! A row of deposits is an account that earns. A row of customers is what somebody's accounts of one code and currency come to, with
-//! what he may do: so the rows of a code add up to its line in the trial balance, and to its place in the general ledger.
+//! A deposit row is one interest-bearing account. A customer row is the total of a customer's accounts with
+//! one code and currency, together with their limits. The rows of a code therefore add up to its line in the
+//! trial balance and in the general ledger.
 
 use crate::lending::{Cell, RowVisitor};
 use crate::text::{row, write};
@@ -15,7 +16,7 @@ use fen_terms::Day;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-/// What a row of deposits holds. What is against the holder has a column of its own: no amount is below zero.
+/// The columns of a deposit row. Amounts owed by the holder have their own columns, so no amount is negative.
 pub const DEPOSIT_COLUMNS: [&str; 18] = [
     "account_id",
     "ledger",
@@ -37,7 +38,7 @@ pub const DEPOSIT_COLUMNS: [&str; 18] = [
     "dormant_since",
 ];
 
-/// What a row of customers holds.
+/// The columns of a customer row.
 pub const CUSTOMER_COLUMNS: [&str; 16] = [
     "customer",
     "ledger",
@@ -61,13 +62,13 @@ fn malformed_account(detail: &dyn std::fmt::Display) -> ExportError {
     ExportError::Value(format!("an account cannot be read: {detail}; is the cluster of another release?"))
 }
 
-/// A signed sum as what is there and what is missing.
+/// Splits a signed sum into a positive and a negative column.
 fn split_by_sign(sum: i128) -> [Cell; 2] {
     let side = |applies: bool| Cell::Amount(if applies { sum.unsigned_abs() } else { 0 });
     [side(sum > 0), side(sum < 0)]
 }
 
-/// What an account holds for its holder.
+/// Returns an account's balance from the holder's point of view.
 fn balance(account: &Account) -> i128 {
     account.credits_posted.get().cast_signed().saturating_sub(account.debits_posted.get().cast_signed())
 }
@@ -95,7 +96,7 @@ fn deposit_row(deposit: &DepositResponse, account: &Account, business_date: Day)
     Ok(cells)
 }
 
-/// Somebody's accounts of one code and currency.
+/// The totals of a customer's accounts with one code and currency.
 #[derive(Default)]
 struct CustomerTotals {
     accounts: u32,
@@ -104,10 +105,10 @@ struct CustomerTotals {
 }
 
 impl Selection {
-    /// Hands every account that earns to `take`, in the order in which the accounts were opened.
+    /// Passes every interest-bearing account to the callback, in order of opening.
     ///
     /// # Errors
-    /// Any [`ExportFault`].
+    /// Returns any [`ExportError`].
     pub fn for_each_deposit(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
         let (connection, connect_with_date) = self.connect_with_date()?;
         self.for_each_page(connection.as_ref(), &mut |accounts| {
@@ -124,10 +125,10 @@ impl Selection {
         })
     }
 
-    /// Hands what customers have to `take`, by customer, currency and code.
+    /// Passes customers' totals to the callback, ordered by customer, currency and code.
     ///
     /// # Errors
-    /// Any [`ExportFault`].
+    /// Returns any [`ExportError`].
     pub fn for_each_customer(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
         let (connection, connect_with_date) = self.connect_with_date()?;
         let mut sums: BTreeMap<(u128, u32, u16), CustomerTotals> = BTreeMap::new();
@@ -177,7 +178,7 @@ impl Selection {
         Ok(written)
     }
 
-    /// The books, with their business date.
+    /// Connects to the ledger and returns its business date.
     fn connect_with_date(&self) -> Result<(Box<dyn Connection>, Day), ExportError> {
         if self.from.is_some() || self.to.is_some() {
             let words = "deposits and customers are exported as they stand on the business date: leave out --from and --to";
@@ -191,7 +192,7 @@ impl Selection {
         Ok((connection, business_date))
     }
 
-    /// Customers' accounts, page by page; the bank's own parts of every shard are none.
+    /// Visits customer accounts page by page, skipping the bank's internal accounts on each shard.
     fn for_each_page(
         &self,
         connection: &dyn Connection,
@@ -220,20 +221,20 @@ impl Selection {
     }
 }
 
-/// Writes deposits to a file, or to standard output.
+/// Writes deposits to a file or to standard output.
 ///
 /// # Errors
-/// Any [`ExportFault`].
+/// Returns any [`ExportError`].
 pub fn write_deposits(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, "", &DEPOSIT_COLUMNS, &mut |writer, destination| {
         selection.for_each_deposit(&mut |cells| row(writer, &texts(&cells), destination))
     })
 }
 
-/// Writes customers to a file, or to standard output.
+/// Writes customers to a file or to standard output.
 ///
 /// # Errors
-/// Any [`ExportFault`].
+/// Returns any [`ExportError`].
 pub fn write_customers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, "", &CUSTOMER_COLUMNS, &mut |writer, destination| {
         selection.for_each_customer(&mut |cells| row(writer, &texts(&cells), destination))

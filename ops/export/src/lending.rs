@@ -1,13 +1,15 @@
-//! Loans and instalments as tables, for supervisors, credit bureaus and queries.
+//! Loans and instalments as tables for regulators, credit bureaus and queries.
 //!
-//! Every loan that something was ever paid out of is a row, as it stands on the business date; every instalment of it, down
-//! payment and later charge is a row of the other table. A line that nothing was drawn of yet is no claim, and not among them.
+//! Every loan that ever had a disbursement is one row, as of the business date. Each of its instalments, down
+//! payments and later charges is a row in the other table. An undrawn credit line is not a claim and is
+//! omitted.
 //!
-//! **Agreement with the general ledger.** The principal of all loans is what the control accounts for principal have, less what
-//! funders bear; what is outstanding of instalments billed so far is what the accounts for interest, fees and penalties receivable
-//! have. Tested by `ops/fen/tests/gl.rs`.
+//! **Reconciliation with the general ledger.** The principal of all loans equals the balance of the principal
+//! control accounts, less the funders' share. The outstanding amounts of instalments billed so far equal the
+//! balances of interest, fees and penalties receivable. Tested by `ops/fen/tests/gl.rs`.
 //!
-//! Loans are found by what was paid out, which works alike on a ledger in a directory and on a cluster. Their ids are in memory.
+//! Loans are found through their disbursements, which works the same for an embedded ledger and a cluster.
+//! Their ids are held in memory.
 
 use crate::text::{row, write};
 use crate::{ExportError, Selection, WrittenRecords};
@@ -21,22 +23,22 @@ use fen_workflows::loan::{ComponentAmounts, LoanResponse, Minor, InstalmentView}
 use std::collections::HashSet;
 use std::path::Path;
 
-/// The code of what a disbursement posts: the number of its act follows that of events.
+/// The code of a disbursement posting: the base event code plus the number of the operation.
 const DISBURSED: u16 = EVENT_CODE + 2;
 
-/// Loans that are looked up at once.
+/// The number of loans per lookup.
 const LOANS_MAX: usize = 256;
 
-/// What a column holds.
+/// The data type of a column.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ColumnKind {
-    /// A text; ids, and what may be missing, are texts.
+    /// Text. Ids and optional values are also text.
     Text,
     /// An amount in minor units.
     Amount,
-    /// A whole number.
+    /// An integer.
     Integer,
-    /// A day.
+    /// A date.
     Day,
 }
 
@@ -47,7 +49,7 @@ pub enum Cell {
     Text(String),
     /// See [`ColumnKind::Amount`].
     Amount(u128),
-    /// See [`ColumnKind::Whole`].
+    /// See [`ColumnKind::Integer`].
     Integer(u32),
     /// See [`ColumnKind::Day`].
     Day(Day),
@@ -64,7 +66,7 @@ impl std::fmt::Display for Cell {
     }
 }
 
-/// What a row of loans holds.
+/// The columns of a loan row.
 pub const LOAN_COLUMNS: [&str; 34] = [
     "id",
     "account_id",
@@ -102,7 +104,7 @@ pub const LOAN_COLUMNS: [&str; 34] = [
     "owner",
 ];
 
-/// What a row of instalments holds.
+/// The columns of an instalment row.
 pub const INSTALMENT_COLUMNS: [&str; 18] = [
     "loan_id",
     "ledger",
@@ -124,7 +126,7 @@ pub const INSTALMENT_COLUMNS: [&str; 18] = [
     "outstanding_penalties",
 ];
 
-/// What a loan's first draw tells of it.
+/// The data taken from a loan's first draw.
 #[derive(Clone, Copy)]
 struct FirstDraw {
     loan: LoanId,
@@ -207,14 +209,14 @@ fn instalment_row(
     Ok(cells)
 }
 
-/// What takes the rows.
+/// A callback that receives each row.
 pub type RowVisitor<'a> = &'a mut dyn FnMut(Vec<Cell>) -> Result<(), ExportError>;
 
 impl Selection {
-    /// Hands every loan that is asked for to `take`, in the order of the first draws.
+    /// Passes every selected loan to the callback, in order of first draw.
     ///
     /// # Errors
-    /// Any [`ExportFault`].
+    /// Returns any [`ExportError`].
     pub fn for_each_loan(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
         self.visit_loans(&mut |loan, first_draw| {
             visit(loan_row(loan, first_draw)?)?;
@@ -222,10 +224,10 @@ impl Selection {
         })
     }
 
-    /// Hands every instalment of these loans to `take`.
+    /// Passes every instalment of the selected loans to the callback.
     ///
     /// # Errors
-    /// Any [`ExportFault`].
+    /// Returns any [`ExportError`].
     pub fn for_each_instalment(&self, visit: RowVisitor<'_>) -> Result<WrittenRecords, ExportError> {
         self.visit_loans(&mut |loan, first_draw| {
             for instalment in &loan.instalments {
@@ -265,7 +267,7 @@ impl Selection {
         Ok(written)
     }
 
-    /// What is stated with `--as-of` must be the business date: the books tell loans of no other.
+    /// Checks that `--as-of` is the current business date, the only date for which the ledger reports loans.
     pub(crate) fn check_as_of_is_business_date(&self, connection: &dyn Connection) -> Result<(), ExportError> {
         let business_date = connection.day_end_status()?.business_date.map(crate::day);
         match (self.as_of, business_date) {
@@ -277,7 +279,7 @@ impl Selection {
     }
 }
 
-/// Every loan by its first draw, oldest first.
+/// Returns the first draw of every loan, oldest first.
 fn first_draws(
     connection: &dyn Connection,
     ledgers: &[u32],
@@ -307,20 +309,20 @@ fn first_draws(
     }
 }
 
-/// Writes loans as a table to a file, or to standard output.
+/// Writes loans as a table to a file or to standard output.
 ///
 /// # Errors
-/// Any [`ExportFault`].
+/// Returns any [`ExportError`].
 pub fn write_loan_table(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, "", &LOAN_COLUMNS, &mut |writer, destination| {
         selection.for_each_loan(&mut |cells| row(writer, &texts(&cells), destination))
     })
 }
 
-/// Writes instalments as a table to a file, or to standard output.
+/// Writes instalments as a table to a file or to standard output.
 ///
 /// # Errors
-/// Any [`ExportFault`].
+/// Returns any [`ExportError`].
 pub fn write_instalments(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, "", &INSTALMENT_COLUMNS, &mut |writer, destination| {
         selection.for_each_instalment(&mut |cells| row(writer, &texts(&cells), destination))
@@ -331,7 +333,7 @@ fn texts(cells: &[Cell]) -> Vec<String> {
     cells.iter().map(ToString::to_string).collect()
 }
 
-/// What each column of a row holds.
+/// Returns the data type of each cell in a row.
 pub fn kinds(cells: &[Cell]) -> impl Iterator<Item = ColumnKind> + '_ {
     cells.iter().map(|cell| match cell {
         Cell::Text(_) => ColumnKind::Text,

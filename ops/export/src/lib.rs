@@ -1,9 +1,11 @@
-//! Which records to export, and each of them as a row: what `fen export` and `fen-parquet` share.
+//! Record selection and row conversion, shared by `fen export` and `fen-parquet`.
 //!
-//! **Invariants.** A file bears its name only when it is whole: it is written as `NAME.part` and renamed at the end. A
-//! damaged piece of history is told on standard error, the rest is written, and the exit code says that it is not all.
+//! **Invariants.** A file only gets its final name when it is complete: it is written as `NAME.part` and then
+//! renamed. A corrupt part of the history is reported on standard error, the rest is written, and the exit
+//! code indicates that the export is incomplete.
 //!
-//! What a row holds is said in `fen_json::report::export`. Tested by `ops/fen/tests/export.rs`, and through the tools of others by `check`.
+//! The columns are documented in `fen_json::report::export`. Tested by `ops/fen/tests/export.rs`, and with
+//! third-party tools by `check`.
 
 pub mod address;
 pub mod holders;
@@ -35,11 +37,12 @@ use fen_terms::Day;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// How long a page of a cluster's may take: leaders change, and a first page finds its place in all of history.
+/// The timeout for one page from a cluster. It allows for leader changes, and for the first page's search
+/// through the entire history.
 const PAGE_TIMEOUT: Duration = Duration::from_mins(2);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Accounts whose limits are looked up at once.
+/// The number of accounts per limit lookup.
 const ACCOUNTS_MAX: usize = 8_189;
 
 /// Which records, and where from.
@@ -125,22 +128,22 @@ fn id(text: &str) -> Result<u128, String> {
     fen_json::id(&Json::Text(text.into()), &Place::Root).map_err(|error| error.reason)
 }
 
-/// Why there is no export.
+/// An error that prevents an export.
 #[derive(Debug, thiserror::Error)]
 pub enum ExportError {
-    /// The arguments do not fit together.
+    /// The arguments are inconsistent.
     #[error("{0}")]
     Usage(String),
-    /// Something cannot be opened, read or written.
+    /// A file or ledger cannot be opened, read or written.
     #[error("{0}")]
     Unreachable(String),
-    /// A value does not fit the format.
+    /// A value cannot be represented in the format.
     #[error("{0}")]
     Value(String),
 }
 
 impl ExportError {
-    /// The exit code of the process.
+    /// Returns the process exit code.
     pub fn exit_code(&self) -> u8 {
         match self {
             Self::Value(_) => 1,
@@ -161,17 +164,17 @@ impl From<ConnectionError> for ExportError {
     }
 }
 
-/// The fault of a file.
+/// Builds the error for a failed file operation.
 pub fn file_error(path: &Path, error: &dyn std::fmt::Display) -> ExportError {
     ExportError::Unreachable(format!("{}: {error}", path.display()))
 }
 
-/// What was written.
+/// A summary of an export.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct WrittenRecords {
-    /// How many records.
+    /// The number of records written.
     pub records: u64,
-    /// How many pieces of history could not be read.
+    /// The number of history segments that could not be read.
     pub corrupt: u64,
 }
 
@@ -207,10 +210,10 @@ impl Selection {
         })
     }
 
-    /// The ledger, where the books are one in a directory.
+    /// Opens the embedded ledger, if a data directory is specified.
     fn ledger(&self) -> Result<Option<Ledger>, ExportError> {
         if let Some(data) = &self.books.data {
-            // Opening makes books where there are none.
+            // Opening would create a ledger if there is none.
             if !data.join("FORMAT").exists() {
                 return Err(file_error(data, &"there are no books in it; name the directory of a ledger"));
             }
@@ -236,10 +239,11 @@ impl Selection {
         Ok(Box::new(network))
     }
 
-    /// Hands every record that is asked for to `take`, with the shard that booked it: each shard's oldest first.
+    /// Passes every selected record to the callback, with the shard that booked it. Each shard's records come
+    /// oldest first.
     ///
     /// # Errors
-    /// Any [`ExportFault`].
+    /// Returns any [`ExportError`].
     pub fn for_each_record(&self, visit: Visitor<'_, ExportLine>) -> Result<WrittenRecords, ExportError> {
         self.reject_consent_filter()?;
         if self.as_of.is_some() {
@@ -262,19 +266,20 @@ impl Selection {
         }
     }
 
-    /// Hands every account that is asked for to `take`, as it is when its page is read, in the order of opening: of
-    /// these ledgers, these ids, opened in the period.
+    /// Passes every selected account to the callback in order of opening, in its state when its page is read.
+    /// Accounts are filtered by ledger, id and opening period.
     ///
     /// # Errors
-    /// Any [`ExportFault`].
+    /// Returns any [`ExportError`].
     pub fn for_each_account(&self, visit: Visitor<'_, Account>) -> Result<WrittenRecords, ExportError> {
         self.accounts(false, &mut |shard, account, _| visit(shard, account))
     }
 
-    /// As [`Selection::each_account`], with how far each account may go beyond its flag's rule.
+    /// Like [`Selection::for_each_account`], but also passes the limit by which each account may exceed its
+    /// balance constraint.
     ///
     /// # Errors
-    /// Any [`ExportFault`].
+    /// Returns any [`ExportError`].
     pub fn for_each_account_with_limit(
         &self,
         visit: &mut dyn FnMut(&Account, Amount) -> Result<(), ExportError>,
@@ -314,7 +319,8 @@ impl Selection {
         }
     }
 
-    /// Every account as it stood at the end of a business date. Limits are those of now: the books keep no others.
+    /// Visits every account as of the end of a business date. Limits are the current ones, because the ledger
+    /// keeps no history of them.
     fn accounts_as_of(
         &self,
         day: Day,
@@ -341,7 +347,7 @@ impl Selection {
         Ok(written)
     }
 
-    /// Which accounts may be told: those of customers who agreed, where only they are asked for.
+    /// Returns which accounts may be exported. With `--consented`, only those of consenting customers may.
     pub(crate) fn exportable_accounts(
         &self,
         connection: &dyn Connection,
@@ -356,18 +362,18 @@ impl Selection {
         Ok(connection.run_report(question::Rules(accounts.to_vec()))?.into_iter().map(has_consented).collect())
     }
 
-    /// Refuses `--consented` for what is told of all alike.
+    /// Rejects `--consented` for exports that cannot be filtered by consent.
     pub(crate) fn reject_consent_filter(&self) -> Result<(), ExportError> {
         let message = "--consented is for loans with --as-of, instalments, deposits and customers";
         if self.consented { Err(ExportError::Usage(message.to_owned())) } else { Ok(()) }
     }
 
-    /// The day that is asked for with `--as-of`.
+    /// Returns the date specified with `--as-of`.
     pub fn as_of(&self) -> Option<Day> {
         self.as_of
     }
 
-    /// Whether everything is asked for.
+    /// Returns whether no filter is set.
     fn is_unfiltered(&self) -> bool {
         self.from.is_none() && self.to.is_none() && self.ledger.is_empty() && self.account.is_empty()
     }
@@ -380,22 +386,22 @@ impl WrittenRecords {
     }
 }
 
-/// What takes the rows: the shard, and what it tells. A ledger in a directory is shard 0.
+/// A callback that receives the shard and the record. An embedded ledger is shard 0.
 pub type Visitor<'a, T> = &'a mut dyn FnMut(u32, &T) -> Result<(), ExportError>;
 
-/// A day of the books.
+/// Converts a business date to a calendar day.
 pub fn day(date: BusinessDate) -> Day {
     Day::from_number(date.get()).unwrap_or(Day::MAX)
 }
 
-/// The path under which a file is written until it is whole.
+/// Returns the temporary path that a file has until it is complete.
 pub fn temp_path(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(".part");
     PathBuf::from(name)
 }
 
-/// Takes away what was written of a file that will not be whole; the caller tells why.
+/// Removes an incomplete file. The caller reports the cause.
 pub(crate) fn remove_partial(temp: &Path) {
     if let Err(error) = std::fs::remove_file(temp) {
         eprintln!("fen: {}: {error}", temp.display());

@@ -1,13 +1,13 @@
-//! Loans as JSON, an object in each line: all that made them what they are, in order, and then each as it stands, with its
-//! schedule and what is behind.
+//! Loans as JSON Lines: first every command that shaped them, in order, then the current state of each loan
+//! with its schedule and arrears.
 //!
-//! | line | holds |
+//! | line | content |
 //! |---|---|
 //! | the first | `{"export": "loans", "version": 1}` |
-//! | `{"op": ...}` | a product, a loan event, a business date that was closed, or an account's limit: when it was applied, by the names of `fen exec`, and whole in `encoded` |
-//! | `{"loan": ...}` | a loan on the business date, as `lookup_loans` tells it |
+//! | `{"op": ...}` | a product, loan event, closed business date or account limit: when it was applied, its fields as named in `fen exec`, and the complete command in `encoded` |
+//! | `{"loan": ...}` | a loan as of the business date, as returned by `lookup_loans` |
 //!
-//! **Limits.** Of a ledger in a directory: a cluster's is kept by its backup. Ids of loans are in memory.
+//! **Limits.** Only embedded ledgers are supported; use a backup for a cluster. Loan ids are held in memory.
 
 use crate::{ExportError, Selection, WrittenRecords, file_error, temp_path};
 use fen_book::loan::order::{LoanAction, LoanOrder};
@@ -22,16 +22,16 @@ use std::fs::{self, File};
 use std::io::{BufWriter, Write};
 use std::path::Path;
 
-/// The first line, by which an import knows the file.
+/// The header line by which an import recognises the file.
 pub const HEADER: &str = r#"{"export": "loans", "version": 1}"#;
 
-/// Loans that are looked up at once.
+/// The number of loans per lookup.
 const LOANS_MAX: usize = 500;
 
-/// Writes them to a file, or to standard output.
+/// Writes the loans to a file or to standard output.
 ///
 /// # Errors
-/// Any [`ExportFault`].
+/// Returns any [`ExportError`].
 pub fn write_loans(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     selection.reject_consent_filter()?;
     if !selection.is_unfiltered() {
@@ -85,7 +85,7 @@ fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<Wri
     Ok(written)
 }
 
-/// The loans that were met, in the order in which they began.
+/// The loans seen so far, in order of opening.
 #[derive(Default)]
 struct SeenLoans {
     seen: HashSet<LoanId>,
@@ -104,8 +104,9 @@ impl SeenLoans {
     }
 }
 
-/// The commands among some changes, beside transfers: those that moved no money as they are told, and what was paid out or
-/// repaid by the first posting of each, which has the event's id.
+/// Extracts the commands from a list of changes, excluding plain transfers. Commands that moved no money are
+/// returned as recorded. Disbursements and repayments are found through their first posting, which has the
+/// event's id.
 fn commands(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyRecord>, ExportError> {
     let ids: Vec<TransferId> = changes.iter().filter_map(|change| Some(first_posting(change)?.id)).collect();
     let events = ledger.look(move |book| {
@@ -126,7 +127,7 @@ fn commands(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonMoneyRecord>, 
     Ok(changes.iter().filter_map(to_record).collect())
 }
 
-/// The first posting of a loan that was paid out or repaid.
+/// Returns the transfer if the change is the first posting of a disbursement or repayment.
 fn first_posting(change: &Change) -> Option<&Transfer> {
     let Change::Transfer(posting) = change else { return None };
     let is_first = posting.id.get() >> 64 != u128::from(u64::MAX);

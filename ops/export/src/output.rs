@@ -1,22 +1,23 @@
-//! Standard output, whose reader may go away when he has seen enough: `fen export | head`.
+//! Standard output, whose reader may close the pipe early, as in `fen export | head`.
 //!
-//! That is no fault. Writing fails then as it always does, which ends the command; [`reader_has_gone`] tells the caller, who reports how it ended.
+//! That is not an error. The write still fails as usual, which ends the command, and the caller checks
+//! [`is_pipe_closed`] to decide how to report it.
 
 use std::io::{self, StdoutLock, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 static PIPE_CLOSED: AtomicBool = AtomicBool::new(false);
 
-/// Whether standard output could not be written as nobody reads it any more.
+/// Returns whether a write to standard output failed because the pipe was closed.
 pub fn is_pipe_closed() -> bool {
     PIPE_CLOSED.load(Ordering::Relaxed)
 }
 
-/// Standard output; see the module.
+/// A standard output writer that detects a closed pipe.
 #[derive(Debug)]
 pub struct Output(StdoutLock<'static>);
 
-/// Standard output, for one writer at a time.
+/// Locks standard output for exclusive use.
 pub fn output() -> Output {
     Output(io::stdout().lock())
 }

@@ -1,8 +1,8 @@
-//! Rows for people who open them in a spreadsheet: amounts in major units, days, and ids that stay what they are.
+//! Rows formatted for spreadsheets: amounts in major units, dates, and ids that are not rounded.
 //!
-//! Spreadsheets keep fifteen digits of a number and make zeros of the rest. Longer ids are written in hexadecimal, with `0x`,
-//! which is text to a spreadsheet and an id to every command of Fen. The file begins with a byte-order mark, by which
-//! spreadsheets know UTF-8.
+//! Spreadsheets keep fifteen digits of a number and replace the rest with zeros. Longer ids are therefore
+//! written in hexadecimal with `0x`, which a spreadsheet treats as text and every Fen command accepts as an
+//! id. The file starts with a byte-order mark so that spreadsheets detect UTF-8.
 
 use crate::text::write;
 use crate::{ExportError, Selection, WrittenRecords};
@@ -12,7 +12,7 @@ use fen_ledger::{Account, AccountFlags, Amount, BusinessDate, Timestamp};
 use fen_terms::{Currency, Day};
 use std::path::Path;
 
-/// What a row of transfers holds.
+/// The columns of a transfer row.
 pub const TRANSFER_COLUMNS: [&str; 11] = [
     "booked_on",
     "value_on",
@@ -27,7 +27,7 @@ pub const TRANSFER_COLUMNS: [&str; 11] = [
     "reference",
 ];
 
-/// What a row of accounts holds.
+/// The columns of an account row.
 pub const ACCOUNT_COLUMNS: [&str; 10] = [
     "id",
     "currency",
@@ -41,26 +41,26 @@ pub const ACCOUNT_COLUMNS: [&str; 10] = [
     "flags",
 ];
 
-/// The largest number that spreadsheets keep whole.
+/// The largest integer that spreadsheets represent exactly.
 const EXACT_INTEGER_MAX: u128 = 999_999_999_999_999;
 
 /// The byte-order mark.
 const BOM: &str = "\u{feff}";
 
-/// Writes the records to a file, or to standard output.
+/// Writes the records to a file or to standard output.
 ///
 /// # Errors
-/// Any [`ExportFault`].
+/// Returns any [`ExportError`].
 pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, BOM, &TRANSFER_COLUMNS, &mut |writer, destination| {
         selection.for_each_record(&mut |_shard, line| crate::text::row(writer, &transfer(line), destination))
     })
 }
 
-/// Writes the accounts to a file, or to standard output.
+/// Writes the accounts to a file or to standard output.
 ///
 /// # Errors
-/// Any [`ExportFault`].
+/// Returns any [`ExportError`].
 pub fn write_accounts(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, BOM, &ACCOUNT_COLUMNS, &mut |writer, destination| {
         selection.for_each_account(&mut |_shard, opened| crate::text::row(writer, &account(opened), destination))
@@ -114,18 +114,18 @@ fn date(date: BusinessDate) -> String {
     crate::day(date).to_string()
 }
 
-/// The day of a stamp by UTC.
+/// Formats the UTC date of a timestamp.
 fn calendar_day(timestamp: Timestamp) -> String {
     let days = i32::try_from(timestamp.get() / 86_400_000_000_000).ok();
     days.and_then(Day::from_number).map(|day| day.to_string()).unwrap_or_default()
 }
 
-/// The letters of a ledger's currency; its number where it is none.
+/// Returns a ledger's alphabetic currency code, or its number if it is not a currency.
 fn currency(ledger: u32) -> String {
     Currency::from_number(ledger).map_or_else(|| ledger.to_string(), |currency| currency.code().to_owned())
 }
 
-/// Minor units in major ones, with a point.
+/// Formats minor units as a decimal amount in major units.
 fn major_units(amount: Amount, ledger: u32) -> String {
     let decimals = usize::from(Currency::from_number(ledger).map_or(0, Currency::decimals));
     let digits = format!("{:0>width$}", amount.get(), width = decimals + 1);

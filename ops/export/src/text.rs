@@ -1,4 +1,4 @@
-//! Rows as CSV (RFC 4180): a head, then a line for each record or account.
+//! CSV output (RFC 4180): a header, then one line per record or account.
 
 use crate::{ACCOUNT_COLUMNS, ExportError, Selection, TRANSFER_COLUMNS, WrittenRecords, file_error, temp_path};
 use fen_json::report::export;
@@ -6,25 +6,25 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::path::Path;
 
-/// Behind the columns of accounts: how far each may go beyond its flag's rule.
+/// The last column of an account row: the limit by which the account may exceed its balance constraint.
 pub const LIMIT_COLUMN: &str = "limit";
 
 pub(crate) type CsvWriter<'a> = csv::Writer<&'a mut dyn Write>;
 
-/// Writes the records to a file, or to standard output.
+/// Writes the records to a file or to standard output.
 ///
 /// # Errors
-/// Any [`ExportFault`].
+/// Returns any [`ExportError`].
 pub fn write_transfers(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     write(path, "", &TRANSFER_COLUMNS, &mut |writer, destination| {
         selection.for_each_record(&mut |shard, line| row(writer, &export::transfer(shard, line), destination))
     })
 }
 
-/// Writes the accounts to a file, or to standard output.
+/// Writes the accounts to a file or to standard output.
 ///
 /// # Errors
-/// Any [`ExportFault`].
+/// Returns any [`ExportError`].
 pub fn write_accounts(selection: &Selection, path: Option<&Path>) -> Result<WrittenRecords, ExportError> {
     let columns = [&ACCOUNT_COLUMNS[..], &[LIMIT_COLUMN]].concat();
     write(path, "", &columns, &mut |writer, destination| {
@@ -42,7 +42,7 @@ pub(crate) fn row(writer: &mut CsvWriter<'_>, row: &[String], destination: &Path
 pub(crate) type RowSource<'a> =
     &'a mut dyn FnMut(&mut CsvWriter<'_>, &Path) -> Result<WrittenRecords, ExportError>;
 
-/// Writes `mark`, the head and the rows; a file gets its name when it is whole.
+/// Writes the prefix, the header and the rows. A file only gets its final name when it is complete.
 pub(crate) fn write(
     path: Option<&Path>,
     prefix: &str,

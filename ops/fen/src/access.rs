@@ -1,6 +1,6 @@
-//! `fen access`: who may do what on a cluster, and the certificates that say who somebody is.
+//! `fen access`: a cluster's access control, and the certificates that identify its users.
 //!
-//! Grants are kept by the cluster; certificates are signed here, wherever the authority's key lies.
+//! Grants are stored in the cluster. Certificates are signed locally, on the machine that has the CA key.
 
 pub(crate) mod audit;
 mod issue;
@@ -163,7 +163,7 @@ impl Grant {
     }
 }
 
-/// On a terminal: what somebody may move alone in a day; nothing where no sum is wanted.
+/// On a terminal, prompts for the daily limit without approval. Returns `None` if the user enters no limit.
 fn prompt_daily_limit() -> Result<Option<String>, Failure> {
     if !confirm::is_interactive() {
         return Ok(None);
@@ -174,12 +174,12 @@ fn prompt_daily_limit() -> Result<Option<String>, Failure> {
     Ok(Some(input).filter(|input| !input.is_empty()))
 }
 
-/// A role as people write it.
+/// Returns a role's name as written on the command line.
 fn role_name(role: Role) -> String {
     role.name().replace('_', "-")
 }
 
-/// What a cluster answers to a question or a command about access.
+/// Sends an access control request to the cluster and returns its reply.
 pub(crate) async fn send_request(client: &Client, request: &Request) -> Result<AccessReply, Failure> {
     let json = serde_json::to_string(request).map_err(|error| Failure::usage(error.to_string()))?;
     let reply = client.access(&json).await.map_err(failure)?;
@@ -189,13 +189,13 @@ pub(crate) async fn send_request(client: &Client, request: &Request) -> Result<A
     })
 }
 
-/// An answer that was not asked for.
+/// Returns the error for a reply of an unexpected type.
 pub(crate) fn unexpected_reply() -> Failure {
     Failure::unreachable("the cluster answers something else than was asked")
         .help("install the same release here and there")
 }
 
-/// Has something done; `done` says so in words.
+/// Executes a request and prints `done` on success.
 pub(crate) fn command(connection: &ClusterArgs, request: &Request, done: &str, json: bool) -> Result<Exit, Failure> {
     let reply = block_on(async { send_request(&connection.client()?, request).await })?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };
@@ -203,7 +203,7 @@ pub(crate) fn command(connection: &ClusterArgs, request: &Request, done: &str, j
     Ok(Exit::Done)
 }
 
-/// Milliseconds since 1970 at the end of a day.
+/// Returns the end of a day, in milliseconds since 1970.
 fn end_of_day_ms(day: Day) -> u64 {
     u64::try_from(i64::from(day.number()) + 1).unwrap_or(0).saturating_mul(86_400_000).saturating_sub(1)
 }

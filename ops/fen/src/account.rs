@@ -1,4 +1,4 @@
-//! `fen account`: one account, what is reserved on it, and its last entries; and opening one.
+//! `fen account`: shows an account with its reservations and latest entries, or opens one.
 
 mod limit;
 mod open;
@@ -77,7 +77,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         for (index, (entry, requested_by)) in entries.iter().zip(&callers.entries).enumerate() {
             out.push_str(if index > 0 { "," } else { "" });
             entry.write(&mut out);
-            // The object has one field more.
+            // Reopen the JSON object to add one more field.
             out.pop();
             write!(out, ",\"asked_by\":{}}}", json!(requested_by)).expect("a string takes it");
         }
@@ -88,7 +88,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Who opened an account, and who asked for its entries; `None` where it was not recorded.
+/// The callers who opened an account and requested its entries. `None` where no caller was recorded.
 struct EntryCallers {
     account: Option<String>,
     entries: Vec<Option<String>>,
@@ -97,7 +97,7 @@ struct EntryCallers {
 impl EntryCallers {
     fn of(connection: &dyn Connection, account: AccountId, entries: &[Transfer]) -> Result<Self, Failure> {
         let requested_by = connection.asked_by(entries.iter().map(|entry| entry.id).collect());
-        // A cluster of an earlier release does not tell all of it.
+        // A cluster of an earlier release does not support all of these queries.
         let or_empty = |found: Result<Vec<Option<String>>, ConnectionError>| match found {
             Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
             found => found,
@@ -107,7 +107,7 @@ impl EntryCallers {
         Ok(Self { account: or_empty(connection.opened_by(vec![account]))?.pop().flatten(), entries: entry_callers })
     }
 
-    /// Whether anybody gave a name: on one machine, mostly nobody does.
+    /// Returns whether any caller is named. On a standalone ledger, there usually is none.
     fn has_named_caller(&self) -> bool {
         let is_name = |caller: &str| !caller.is_empty() && caller != LOCAL;
         self.entries.iter().chain([&self.account]).flatten().any(|caller| is_name(caller))

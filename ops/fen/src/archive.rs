@@ -1,4 +1,4 @@
-//! `fen archive`: old segments of the journal move elsewhere, and are still read.
+//! `fen archive`: moves old journal segments to another location, where they remain readable.
 
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::exit::{Exit, Failure, print_stdout};
@@ -13,7 +13,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// How long a cluster may take: members copy what they move.
+/// Timeout for a cluster, whose replicas must copy the segments that they move.
 const CLUSTER_TIMEOUT: Duration = Duration::from_mins(4);
 
 /// Move old history to another disk, where it can still be read.
@@ -104,7 +104,7 @@ fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit,
     Ok(Exit::Done)
 }
 
-/// Makes `archive` a link to `to`, unless it is one.
+/// Makes `archive` a symbolic link to `to`, unless it already is.
 fn link(archive: &Path, to: &Path) -> Result<(), Failure> {
     let failure = |path: &Path, cause: &dyn std::fmt::Display| {
         Failure::unreachable(format!("{}: {cause}", path.display()))

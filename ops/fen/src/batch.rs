@@ -1,9 +1,9 @@
-//! `fen batch`: payment and loan files, checked whole, carried out item by item, each exactly once.
+//! `fen batch`: payment and loan files, validated as a whole and executed item by item, each exactly once.
 //!
-//! **Invariants.** A file is accepted or refused as a whole before anything of it is done. Any of these commands may be
-//! stopped at any moment and given again: what was done answers as the first time.
+//! **Invariants.** A file is accepted or rejected as a whole before any item is executed. Every command is
+//! idempotent and may be interrupted and rerun: completed items return their original result.
 //!
-//! **Deliberately absent.** Formats, checks and execution: they are `fen-payments`'s.
+//! **Deliberately absent.** Formats, validation and execution, which are in `fen-payments`.
 
 mod check;
 mod encrypt;
@@ -98,7 +98,7 @@ struct FileArguments {
     message_id: Option<String>,
 }
 
-/// Reads a message id; for `value_parser`.
+/// Parses a message id, for `value_parser`.
 fn parse_message_id(text: &str) -> Result<String, String> {
     if (1..=35).contains(&text.chars().count()) {
         return Ok(text.to_owned());
@@ -215,7 +215,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
             let command = BatchOrder::Cancel { key: entry.file.key, by: arguments.by.clone() };
             let entry = bank.files().send_command(&command).map_err(failure)?;
-            // Where it lies here, what was reserved is let go, and what was done by now is gathered.
+            // If the file is stored locally, release its reservations and collect the results so far.
             if bank.files().is_stored_locally(&entry) {
                 return resume(&bank, &entry, json).map(|_rejected_items| Exit::Done);
             }
@@ -236,7 +236,7 @@ fn unknown_file(id: &str) -> Failure {
         .help("`fen batch status` lists the files there are")
 }
 
-/// The rules under which a file is taken.
+/// Loads the processing rules for a file.
 pub(crate) fn rules(path: Option<&Path>) -> Result<LoadedRules, Failure> {
     let Some(path) = path else { return Ok(LoadedRules::default()) };
     let bytes = fs::read(path).map_err(|error| {
@@ -253,7 +253,7 @@ fn progress_bar_for(path: &Path) -> ProgressBar {
     progress::bytes("checking", fs::metadata(path).map_or(0, |metadata| metadata.len()))
 }
 
-/// Shows what happens while something is done with a file.
+/// Displays the progress of an operation on a file.
 fn show_progress(bar: &ProgressBar, step: FileEvent<'_>) {
     match step {
         FileEvent::Read(bytes) => bar.inc(bytes),
@@ -303,14 +303,14 @@ fn status_failure(status: BatchStatus) -> Failure {
     failure.help("`fen batch status` tells where the file stands")
 }
 
-/// Why something was not done with a file that is named by a path or a message id.
+/// Converts an error about a file, identified by path or message id, to a command failure.
 fn file_failure(name: &Path, error: FilesError) -> Failure {
     match error {
         FilesError::Store(error) => file_rejected(name, error),
         FilesError::Repeats(repeats) => file_rejected(name, FileStoreError::Rejected(submit::held_for_repeats(&repeats))),
         FilesError::Rejected(status) => status_failure(status),
         FilesError::Unknown => unknown_file(&name.display().to_string()),
-        // Who may not is told so, and nothing was done.
+        // The caller is not authorised, and nothing was executed.
         FilesError::Books(LedgerError::Rejected(reason)) => Failure::rejected(reason),
         FilesError::Books(error) => {
             Failure::unreachable(error.to_string()).help("what was done is kept; give the same command again")
@@ -329,12 +329,12 @@ fn file_failure(name: &Path, error: FilesError) -> Failure {
     }
 }
 
-/// Why something was not done that is about no file.
+/// Converts an error that concerns no particular file to a command failure.
 fn failure(error: FilesError) -> Failure {
     file_failure(Path::new(translate("payment files")), error)
 }
 
-/// Why something was not done with a file of the registry, which may lie elsewhere.
+/// Converts an error about a registered file, which may be stored on another machine, to a command failure.
 fn entry_failure(entry: &BatchEntry, error: FilesError) -> Failure {
     let is_not_stored_here = matches!(error, FilesError::Store(_));
     let failure = file_failure(Path::new(&entry.file.message_id), error);
@@ -352,7 +352,7 @@ fn find(bank: &Bank, id: &str, initiator: Option<&str>) -> Result<BatchEntry, Fa
     if let Some(index) = entries.iter().position(|entry| Some(entry.file.key) == key) {
         return Ok(entries.swap_remove(index));
     }
-    // A long name is shown by its beginning, and may be given so.
+    // A long name is displayed truncated, and may be specified in that form.
     let mut found = entries
         .into_iter()
         .filter(|entry| initiator.is_none_or(|initiator| initiator == entry.file.initiator));
@@ -369,12 +369,13 @@ fn find(bank: &Bank, id: &str, initiator: Option<&str>) -> Result<BatchEntry, Fa
     }
 }
 
-/// Carries out what of a file is due, and says where it stands.
+/// Executes the due items of a file and prints its state.
 fn resume(bank: &Bank, entry: &BatchEntry, json: bool) -> Result<Exit, Failure> {
     execute_file(bank, entry, json, None)
 }
 
-/// The same of a file that is new: machines are told with it what is booked on another day than it states.
+/// Executes the due items of a new file. JSON output also lists the items booked on a different day than
+/// requested.
 fn execute_file(bank: &Bank, entry: &BatchEntry, json: bool, moved: Option<Value>) -> Result<Exit, Failure> {
     let (started, bar) = (Instant::now(), progress::items("items", entry.file.items));
     let on_step = |step: FileEvent<'_>| show_progress(&bar, step);
@@ -382,7 +383,7 @@ fn execute_file(bank: &Bank, entry: &BatchEntry, json: bool, moved: Option<Value
     let outcome = files.resume(entry).and_then(|outcome| Ok((outcome, files.reload(entry)?)));
     bar.finish_and_clear();
     let (outcome, current) = match outcome {
-        // Who submits files need not be allowed to pay.
+        // A user who may submit files is not necessarily allowed to pay.
         Err(error) if error.is_permission_denied() && moved.is_some() => {
             eprintln!("{}", translate!("submitted, and not carried out yet: {}", error));
             eprintln!(
@@ -418,14 +419,14 @@ fn write_result(bank: &Bank, entry: &BatchEntry, form: Form, out: Option<&Path>)
     })
 }
 
-/// Writes to standard output, or to a file, which takes the place of the one before it when it is whole.
+/// Writes to standard output or to a file. The file is replaced atomically once it is complete.
 pub(crate) fn write_atomically(
     out: Option<&Path>,
     write: impl FnOnce(&mut dyn Write) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
     let Some(path) = out else { return write(&mut BufWriter::new(fen_export::output())) };
     let failed = |error: std::io::Error| Failure::unreachable(format!("{}: {error}", path.display()));
-    // A pipe or a device takes what comes, and keeps its name.
+    // A pipe or device is written directly, without a rename.
     if path.exists() && !path.is_file() {
         return write(&mut BufWriter::new(File::create(path).map_err(failed)?));
     }
@@ -444,9 +445,9 @@ fn run_due(arguments: &RunDueArguments, json: bool) -> Result<Exit, Failure> {
     Ok(exit)
 }
 
-/// Carries out what of standing instructions and of the files that lie here is due on the bank's day. Tells whether any of
-/// it was refused or left, and the first day behind this one on which something is due. A file that lies elsewhere, or can't
-/// be gone on with, is named and left: it holds up nobody.
+/// Executes the standing instructions and locally stored files that are due on the business date. Returns
+/// whether anything was rejected or skipped, and the next day on which something is due. A file that is
+/// stored on another machine or cannot be resumed is reported and skipped, so it does not block the others.
 pub(crate) fn run_files(
     bank: &Bank,
     rules: &LoadedRules,

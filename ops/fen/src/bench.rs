@@ -1,7 +1,8 @@
-//! `fen bench`: the load generator's scenarios, from the command line. What they do is `fen-loadgen`'s.
+//! `fen bench`: the command-line interface to the load generator's scenarios, which are implemented in
+//! `fen-loadgen`.
 //!
-//! **Invariants.** A rate is printed only when the books hold exactly what was acknowledged; otherwise the exit code
-//! is 1. What a scenario needs and is not there is said before anything runs.
+//! **Invariants.** Throughput is printed only if the ledger holds exactly what was acknowledged; otherwise
+//! the exit code is 1. Missing prerequisites are reported before anything runs.
 
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::progress;
@@ -276,7 +277,7 @@ fn write_page(path: Option<&Path>, page: impl FnOnce() -> String) -> Result<(), 
         .map_err(|error| Failure::unreachable(format!("{}: cannot be written: {error}", path.display())))
 }
 
-/// Two reports side by side.
+/// Compares two reports side by side.
 fn compare_two(arguments: &Arguments) -> Result<Exit, Failure> {
     let [first, second] = &arguments.reports[..] else {
         return Err(Failure::usage("`compare` takes two reports")
@@ -298,7 +299,7 @@ fn text(report: &RunReport, json: bool) -> Result<String, Failure> {
     Ok(line + "\n")
 }
 
-/// A client of a cluster that runs already.
+/// Creates a client for an existing cluster.
 fn connect(addresses: &[String], certificates: Option<&Path>) -> Result<Client, LoadError> {
     let reach = ClusterArgs::new(addresses.to_vec(), certificates.map(Path::to_path_buf));
     let options =
@@ -310,7 +311,7 @@ fn client_of(task: &ClientTask) -> Result<Client, LoadError> {
     connect(&task.addresses, task.certificates.as_deref())
 }
 
-/// What a fault of a run means to the person at the terminal.
+/// Converts a load generator error to a command failure.
 pub(crate) fn failure(error: &LoadError) -> Failure {
     match error {
         LoadError::Parameter(message) => Failure::usage(message.clone()),
@@ -325,7 +326,7 @@ pub(crate) fn failure(error: &LoadError) -> Failure {
     }
 }
 
-/// A bar for each step of a run.
+/// A progress bar for each step of a run.
 #[derive(Default)]
 struct StepProgress(Mutex<Option<ProgressBar>>);
 

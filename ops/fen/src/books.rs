@@ -1,6 +1,6 @@
-//! Which books a command speaks of: those of a ledger in a directory, or of a running cluster.
+//! Selects the ledger that a command operates on: a local data directory or a running cluster.
 //!
-//! Commands ask them through the one interface, [`fen_connection::Connection`], and so work alike on both.
+//! Commands use a single interface, [`fen_connection::Connection`], and so work identically on both.
 
 use crate::exit::Failure;
 use crate::errors::{open, open_existing};
@@ -14,7 +14,7 @@ use std::path::Path;
 use std::sync::{Arc, Once};
 use std::time::Duration;
 
-/// How long an answer of a cluster may take: some look at every account or loan.
+/// Timeout for cluster requests, some of which scan every account or loan.
 const REQUEST_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// Where books are that a command cannot do without.
@@ -25,15 +25,15 @@ pub(crate) struct LedgerArguments {
     address: Address,
 }
 
-/// Where books are kept.
+/// The location of a ledger.
 pub(crate) enum LedgerLocation<'a> {
-    /// In a directory.
+    /// A local data directory.
     Directory(&'a Path),
-    /// In a cluster.
+    /// A cluster.
     Cluster(ClusterArgs),
 }
 
-/// A cluster's books, whose answers may take so long.
+/// Connects to a cluster with the given request timeout.
 pub(crate) fn cluster_with_timeout(reach: &ClusterArgs, timeout: Duration) -> Result<Network, Failure> {
     network(reach, &reach.options_with_timeout(timeout)?)
 }
@@ -43,7 +43,7 @@ fn network(reach: &ClusterArgs, options: &ClientOptions) -> Result<Network, Fail
     Network::reach(1, connect).map_err(crate::connect::failure)
 }
 
-/// Nobody is to take what a standby says for the present.
+/// Warns once that a standby's data is stale, so that it is not mistaken for current.
 fn warn_stale(age: Duration) {
     static WARNED: Once = Once::new();
     let seconds = age.as_millis().div_ceil(1_000);
@@ -52,35 +52,35 @@ fn warn_stale(age: Duration) {
     });
 }
 
-/// A cluster's books, reached for questions that may take their time.
+/// Connects to a cluster for potentially slow queries.
 pub(crate) fn cluster(reach: &ClusterArgs) -> Result<Network, Failure> {
     cluster_with_timeout(reach, REQUEST_TIMEOUT)
 }
 
-/// A cluster's books for long work of many commands, which goes on while leaders change.
+/// Connects to a cluster for a long job of many commands that must survive leader changes.
 pub(crate) fn cluster_for_long_work(reach: &ClusterArgs) -> Result<Network, Failure> {
     network(reach, &reach.options_for_long_work()?)
 }
 
-/// For commands that may do without, once books are named.
+/// For commands whose ledger is optional, once one is specified.
 impl From<Address> for LedgerArguments {
     fn from(address: Address) -> Self {
         Self { address }
     }
 }
 
-/// How a cluster that is named is reached.
+/// Returns the connection settings for the specified cluster.
 pub(crate) fn reach(address: &Address) -> ClusterArgs {
     ClusterArgs::new(address.endpoint.clone(), address.certificates.clone())
 }
 
 impl LedgerArguments {
-    /// The data directory, where they are in one.
+    /// Returns the data directory of a local ledger.
     pub(crate) fn directory(&self) -> Option<&Path> {
         self.address.data.as_deref()
     }
 
-    /// Where they are.
+    /// Returns the ledger's location.
     pub(crate) fn location(&self) -> LedgerLocation<'_> {
         match &self.address.data {
             Some(directory) => LedgerLocation::Directory(directory),
@@ -88,7 +88,7 @@ impl LedgerArguments {
         }
     }
 
-    /// The same books as arguments, for a command that is printed to be pasted.
+    /// Returns the arguments that identify this ledger, for commands printed for copy and paste.
     pub(crate) fn arguments(&self) -> String {
         let option = |name: &str, value: &str| format!(" --{name} {}", print::shell_quote(value));
         let path = |name: &str, path: &Path| option(name, &path.display().to_string());
@@ -99,7 +99,7 @@ impl LedgerArguments {
         [data, endpoint, certificates].into_iter().flatten().collect()
     }
 
-    /// Books that are there.
+    /// Opens an existing ledger.
     pub(crate) fn open(&self) -> Result<Arc<dyn Connection>, Failure> {
         Ok(match self.location() {
             LedgerLocation::Directory(directory) => Arc::new(open_existing(directory)?),
@@ -107,7 +107,7 @@ impl LedgerArguments {
         })
     }
 
-    /// Books that may be new: in a directory they are made if there are none.
+    /// Opens the ledger, creating a local one if it does not exist.
     pub(crate) fn open_or_create(&self) -> Result<Arc<dyn Connection>, Failure> {
         match self.location() {
             LedgerLocation::Directory(directory) => Ok(Arc::new(open(directory)?)),

@@ -1,5 +1,5 @@
-//! Days by the calendar of the place where this machine is. The books' own days are the bank's; before the first of them is begun, people
-//! mean their calendar's.
+//! Dates in this machine's time zone. The ledger uses the bank's business dates, but before the first one is
+//! opened, users mean their local calendar date.
 
 use fen_book::{BusinessDate, Timestamp};
 use fen_terms::Day;
@@ -13,12 +13,12 @@ fn business_date(date: Date) -> BusinessDate {
     BusinessDate::new(day.unwrap_or(Day::MAX).number())
 }
 
-/// Today.
+/// Returns today's local date.
 pub(crate) fn today() -> BusinessDate {
     business_date(Zoned::now().date())
 }
 
-/// The day of a moment.
+/// Returns the local date of a timestamp.
 pub(crate) fn day_of(timestamp: Timestamp) -> BusinessDate {
     day_in(timestamp, &TimeZone::system())
 }
@@ -28,7 +28,7 @@ fn day_in(timestamp: Timestamp, zone: &TimeZone) -> BusinessDate {
     business_date(instant.to_zoned(zone.clone()).date())
 }
 
-/// The first and the last stamp of these days.
+/// Returns the first and last timestamp of a range of days.
 pub(crate) fn timestamps(first: BusinessDate, last: BusinessDate) -> (Timestamp, Timestamp) {
     let start_of = |date: BusinessDate| {
         let (year, month, day) = Day::from_number(date.get())?.ymd();
@@ -48,7 +48,7 @@ mod tests {
 
     #[test]
     fn dates_follow_the_local_time_zone() {
-        // 2026-01-05, 07:00 in Shanghai, is 23:00 of the day before by UTC.
+        // 07:00 on 2026-01-05 in Shanghai is 23:00 UTC on the previous day.
         let instant = Timestamp::from_second(1_767_567_600).unwrap();
         let timestamp = Timestamp::new(u64::try_from(instant.as_nanosecond()).unwrap());
         let day = |text| BusinessDate::new(Day::parse(text).unwrap().number());

@@ -1,7 +1,7 @@
-//! `fen cluster`: founds a cluster and looks after it.
+//! `fen cluster`: bootstraps and operates a cluster.
 //!
-//! A change of members is kept by the cluster itself, which carries it out: the command only watches, and may be
-//! killed and asked again at any time.
+//! The cluster itself stores and carries out a membership change. The command only monitors it, and can be
+//! killed and rerun at any time.
 
 mod archive;
 mod backup;
@@ -307,7 +307,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::MoveNode(move_node) => {
             let node = read_node_entry(&move_node.config)?;
             let text = format!("node {} is reached at {}", node.id, node.peer_address);
-            // Where the moved node leads, the others do not find it yet.
+            // If the moved node is a leader, the others cannot reach it yet, so contact it first.
             let reach = move_node.watch.reach.preferring(&node.client_address);
             let change = async |client: &Client| client.move_node(node).await;
             membership_change::apply_change(&reach, move_node.watch.detach, json, &text, change)?;
@@ -349,11 +349,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Has a node lead a group; says whether it did so before.
+/// Transfers a group's leadership to a node. Returns whether the node was already the leader.
 async fn transfer_leader(reach: &ClusterArgs, group: u32, to: u64) -> Result<bool, Failure> {
     let client = reach.client()?;
     let status = client.status().await.map_err(failure)?;
-    // A leader takes nothing in while it hands over, also to one who never takes it.
+    // A leader accepts no commands during a transfer, even if the target never takes over, so check the
+    // target first.
     if let Some(node) = status.nodes.iter().find(|node| node.id == to)
         && let Ok(health) = reach.probe_client(&node.client_address).map_err(failure)?.health().await
         && let Some(reason) = fen_api::cluster_status::stop_of(&health, group)
@@ -364,7 +365,7 @@ async fn transfer_leader(reach: &ClusterArgs, group: u32, to: u64) -> Result<boo
     Ok(status.groups.iter().any(|group_status| (group_status.group, group_status.leader) == (group, to)))
 }
 
-/// Founds a cluster of nodes that are running with these configurations.
+/// Bootstraps a cluster from running nodes with the given configurations.
 async fn bootstrap(
     configs: &[Config],
     nodes: Vec<wire::Node>,
@@ -374,7 +375,8 @@ async fn bootstrap(
     let certificates = first.certificates().map_err(|error| Failure::usage(error.to_string()))?;
     let security = certificates.map(|pem| pem.client_security());
     let options = ClientOptions { security, ..ClientOptions::default() };
-    // Where others reach it, and where it listens: from its own machine a published port may lead nowhere.
+    // Try both the advertised address and the listen address: a published port may be unreachable from the
+    // node's own machine.
     let listen_address = Some(first.client_address).filter(|address| !address.ip().is_unspecified());
     let listen_address = listen_address.map(|address| address.to_string());
     let mut addresses: Vec<String> =
@@ -389,7 +391,7 @@ async fn bootstrap(
     client.init_with_replicas(nodes, shards, replicas).await.map_err(failure)
 }
 
-/// A node as its configuration describes it, under the addresses by which others are to reach it.
+/// Reads a node's id and advertised addresses from its configuration.
 fn read_node_entry(file: &Path) -> Result<wire::Node, Failure> {
     fen_cluster::config::entry_of(file).map_err(|error| Failure::usage(error.to_string()))
 }

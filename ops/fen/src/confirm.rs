@@ -1,19 +1,19 @@
-//! Questions before what cannot be undone: people at a terminal are asked, programs are not.
+//! Confirmation prompts for irreversible actions. Only users at a terminal are prompted, not scripts.
 
 use crate::exit::Failure;
 use std::io::{BufRead as _, IsTerminal as _, Write as _};
 
-/// Whether somebody sits at a terminal who can answer.
+/// Returns whether the process is attached to an interactive terminal.
 pub(crate) fn is_interactive() -> bool {
     std::io::stdin().is_terminal() && std::io::stderr().is_terminal()
 }
 
-/// Asks a question that is answered by yes or no; only yes, written out or as its first letter, is yes.
+/// Prompts for yes or no. Only "yes" or its first letter counts as yes.
 pub(crate) fn prompt_yes_no(prompt: &str) -> Result<bool, Failure> {
     Ok(is_yes(&prompt_line(&format!("{prompt} [y/N]"))?))
 }
 
-/// Asks for a line.
+/// Prompts for a line of input.
 pub(crate) fn prompt_line(prompt: &str) -> Result<String, Failure> {
     let input_error = |error| Failure::unreachable(translate!("the answer cannot be read: {}", error));
     let mut terminal = std::io::stderr().lock();

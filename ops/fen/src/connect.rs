@@ -1,4 +1,5 @@
-//! How commands reach a cluster: addresses of some of its nodes, and the caller's certificates or token.
+//! How commands connect to a cluster: the addresses of some of its nodes, and the caller's certificates or
+//! token.
 
 use crate::exit::Failure;
 use clap::Args;
@@ -8,27 +9,27 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::Duration;
 
-/// The file that `--token` names, for every connection of this program.
+/// The file specified by `--token`, used for every connection of this process.
 static TOKEN_FILE: OnceLock<PathBuf> = OnceLock::new();
 
-/// Why something is to be done, for the person who may have to approve it.
+/// The reason for a request, shown to the approver if one is needed.
 static REASON: OnceLock<String> = OnceLock::new();
 
-/// All connections say so with what they ask for.
+/// Sets the reason that all connections send with their requests.
 pub(crate) fn set_reason(reason: Option<String>) {
     if let Some(reason) = reason {
         let _already_set = REASON.set(reason);
     }
 }
 
-/// All connections show the token in this file.
+/// Sets the file with the token that all connections present.
 pub(crate) fn set_token_file(file: Option<PathBuf>) {
     if let Some(file) = file {
         let _already_set = TOKEN_FILE.set(file);
     }
 }
 
-/// The token that is shown, if one is.
+/// Returns the bearer token, if there is one.
 fn token() -> Result<Option<Token>, ClientError> {
     let token = match TOKEN_FILE.get() {
         Some(file) => Token::in_file(file).map(Some).map_err(|reason| format!("--token: {reason}")),
@@ -48,43 +49,44 @@ pub(crate) struct ClusterArgs {
     certificates: Option<PathBuf>,
 }
 
-/// How long a command waits for a cluster that does not answer.
+/// Timeout for an unresponsive cluster.
 pub(crate) const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long a node may take to say how it stands.
+/// Timeout for a node to report its status.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long a command tries to reach anybody at all.
+/// Timeout for reaching any node at all.
 pub(crate) const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_millis(3_500);
 
-/// How long work of many commands waits for one of them, and how long for one node.
+/// Overall and per-node timeouts for each command of a long-running job.
 const LONG_JOB_TIMEOUT: Duration = Duration::from_mins(1);
 const LONG_JOB_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl ClusterArgs {
-    /// For commands that know more places than a cluster.
+    /// Creates connection options for commands that also support targets other than a cluster.
     pub(crate) fn new(endpoint: Vec<String>, certificates: Option<PathBuf>) -> Self {
         Self { endpoint, certificates }
     }
 
-    /// Another cluster, as the same caller; of several addresses, with commas between, each is tried in turn.
+    /// Returns options for another cluster with the same credentials. Comma-separated addresses are tried in
+    /// turn.
     pub(crate) fn with_endpoints(&self, addresses: &str) -> Self {
         let endpoint = addresses.split(',').map(|address| address.trim().to_owned()).collect();
         Self { endpoint, certificates: self.certificates.clone() }
     }
 
-    /// The same cluster, of which one more node is asked before the others.
+    /// Returns options for the same cluster, with an additional node that is tried first.
     pub(crate) fn preferring(&self, address: &str) -> Self {
         let endpoint = std::iter::once(address.to_owned()).chain(self.endpoint.iter().cloned()).collect();
         Self { endpoint, certificates: self.certificates.clone() }
     }
 
-    /// A client for it; to be made where something waits for the network, see [`wait`].
+    /// Creates a client. Must be called inside the async runtime; see [`block_on`].
     pub(crate) fn client(&self) -> Result<Client, Failure> {
         self.client_with_timeout(DEFAULT_TIMEOUT)
     }
 
-    /// The same, known by the certificate alone, whatever token this program was given.
+    /// Creates a client that authenticates with its certificate only, even if a token was given.
     pub(crate) fn client_without_token(&self) -> Result<Client, Failure> {
         let security = self.certificates.as_deref().map(|dir| security(dir, false)).transpose();
         let security = security.map_err(Failure::unreachable)?;
@@ -92,30 +94,30 @@ impl ClusterArgs {
         Client::new(&self.endpoint, options).map_err(failure)
     }
 
-    /// For work that goes on while leaders change and nodes are started again.
+    /// Returns options for work that must survive leader changes and node restarts.
     pub(crate) fn options_for_long_work(&self) -> Result<ClientOptions, Failure> {
         let security = self.certificates.as_deref().map(load_security).transpose()?;
         Ok(ClientOptions { patience: LONG_JOB_TIMEOUT, attempt: LONG_JOB_ATTEMPT_TIMEOUT, security })
     }
 
-    /// A client with these options.
+    /// Creates a client with these options.
     pub(crate) fn connect(&self, options: ClientOptions) -> Result<Client, ClientError> {
         let client =
             Client::bearing(token()?, &self.endpoint, options)?.reaching_somebody_within(FIRST_RESPONSE_TIMEOUT);
         if let Some(reason) = REASON.get() { client.giving_reason(reason) } else { Ok(client) }
     }
 
-    /// A client of each address by itself.
+    /// Creates a separate client for each address.
     pub(crate) fn client_per_node(&self) -> impl Iterator<Item = Client> {
         self.endpoint.iter().filter_map(|address| self.probe_client(address).ok())
     }
 
-    /// The addresses, for people.
+    /// Returns the addresses formatted for display.
     pub(crate) fn addresses(&self) -> String {
         self.endpoint.join(",")
     }
 
-    /// A client of one node, for who wants to know now whether it answers.
+    /// Creates a client for one node with a short timeout, to check quickly whether it responds.
     pub(crate) fn probe_client(&self, address: &str) -> Result<Client, ClientError> {
         let token = token()?;
         let security = self.certificates.as_deref().map(|dir| security(dir, token.is_some()));
@@ -124,12 +126,12 @@ impl ClusterArgs {
         Client::bearing(token, &[address.to_owned()], options)
     }
 
-    /// The same, for calls that take their time.
+    /// Creates a client with the given timeout, for slow calls.
     pub(crate) fn client_with_timeout(&self, timeout: Duration) -> Result<Client, Failure> {
         self.connect(self.options_with_timeout(timeout)?).map_err(failure)
     }
 
-    /// For calls that take their time.
+    /// Returns client options with the given timeout, for slow calls.
     pub(crate) fn options_with_timeout(&self, timeout: Duration) -> Result<ClientOptions, Failure> {
         let security = self.certificates.as_deref().map(load_security).transpose()?;
         let attempt_timeout = if timeout > DEFAULT_TIMEOUT { timeout / 2 } else { ClientOptions::default().attempt };
@@ -137,7 +139,7 @@ impl ClusterArgs {
     }
 }
 
-/// Who shows a token needs no certificate of their own.
+/// Loads the TLS settings. A caller with a token needs no client certificate.
 fn security(dir: &Path, has_token: bool) -> Result<ClientSecurity, String> {
     if has_token {
         ClientSecurity::for_token(dir, fen_net::NODES_NAME)
@@ -154,7 +156,7 @@ fn load_security(dir: &Path) -> Result<ClientSecurity, Failure> {
     })
 }
 
-/// A client's fault as a command's.
+/// Converts a client error to a command failure.
 pub(crate) fn failure(error: ClientError) -> Failure {
     match error {
         ClientError::Refused(reason) => Failure::rejected(reason),
@@ -165,9 +167,9 @@ pub(crate) fn failure(error: ClientError) -> Failure {
     }
 }
 
-/// Nobody answers, or not what was asked.
+/// Returns the failure for a cluster that is unreachable or sent an unexpected response.
 pub(crate) fn unreachable_failure(reason: String) -> Failure {
-    // As `ClientFault::NoRoom` says it.
+    // This matches the message of `ClientError::NoRoom`.
     let help = if reason.starts_with("no room") {
         "make room on the disk that `fen cluster status` names; nothing was done, and may be sent again"
     } else {
@@ -176,7 +178,7 @@ pub(crate) fn unreachable_failure(reason: String) -> Failure {
     Failure::unreachable(reason).help(help)
 }
 
-/// Threads for what waits for the network.
+/// Creates the async runtime for network calls.
 pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
@@ -184,7 +186,7 @@ pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
         .map_err(|error| Failure::unreachable(translate!("no thread can be started: {}", error)))
 }
 
-/// Runs what waits for the network to its end.
+/// Runs a future to completion on a new runtime.
 pub(crate) fn block_on<T>(work: impl Future<Output = Result<T, Failure>>) -> Result<T, Failure> {
     runtime()?.block_on(work)
 }

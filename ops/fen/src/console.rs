@@ -1,5 +1,5 @@
-//! `fen console`: the web pages. Of a cluster, whose nodes serve them, it prints a link that logs a browser in; of the books in a
-//! directory it serves them itself.
+//! `fen console`: the web console. For a cluster, whose nodes serve the console, it prints a login link. For
+//! a local data directory, it serves the console itself.
 
 use crate::access::{send_request, unexpected_reply};
 use crate::exit::{Exit, Failure, print_stdout};
@@ -53,7 +53,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// A link to the console of a cluster, for the holder of the client's certificate.
+/// Requests a login link to a cluster's console for the holder of the client certificate.
 pub(crate) async fn login_link(client: &Client) -> Result<String, Failure> {
     let AccessReply::Link { url } = send_request(client, &Request::Link).await? else { return Err(unexpected_reply()) };
     Ok(url)

@@ -1,4 +1,4 @@
-//! `fen cost`: what the core ledger's hardware costs for an account and a year. The arithmetic is `fen-loadgen`'s.
+//! `fen cost`: the core ledger's hardware cost per account and year. The calculation is in `fen-loadgen`.
 
 use crate::bench::failure;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::PathBuf;
 
-/// What a digital bank is known to pay for its core, in yuan per account and year.
+/// The known cost of a digital bank's core system, in yuan per account and year.
 const REFERENCE_YUAN: f64 = 2.0;
 
 /// Calculate the cost per account and year from load tests and a price list.
@@ -43,7 +43,7 @@ pub(crate) struct Arguments {
     payments_per_day: Vec<u64>,
 }
 
-/// Payments a day that are always shown.
+/// The daily payment volumes that are always shown.
 const PAYMENTS_PER_DAY: [u64; 3] = [1_000_000, 10_000_000, 100_000_000];
 
 #[derive(Serialize)]
@@ -96,7 +96,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Two digits that count, so that a small share is not shown as nothing.
+/// Formats an amount with enough decimals that a small share does not appear as zero.
 fn format_yuan(value: f64) -> String {
     if value >= 0.1 { format!("{value:.2}") } else { format!("{value:.4}") }
 }
@@ -137,7 +137,7 @@ fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
     out
 }
 
-/// The capacity model, a line for each figure.
+/// Formats the capacity model, one line per metric.
 fn format_model(capacity: &Capacity) -> String {
     let (shards_min, shards_max) = capacity.shards;
     let mut out = format!(
@@ -170,7 +170,7 @@ fn format_model(capacity: &Capacity) -> String {
     out
 }
 
-/// What is used up first as the bank grows.
+/// Formats the table of which resource is exhausted first as the bank grows.
 fn format_scales(scales: &[BankScale]) -> String {
     let columns = [
         Column::Number("accounts"),
@@ -193,7 +193,7 @@ fn format_scales(scales: &[BankScale]) -> String {
     format!("\nAs the bank grows\n{}", print::table(&columns, rows))
 }
 
-/// So many days, and the last of them.
+/// Formats a number of days and the date on which they end.
 fn days_and_end_date(days: f64) -> [String; 2] {
     const CENTURY_DAYS: f64 = 36_525.0;
     let time = jiff::SignedDuration::try_from_secs_f64(days * 86_400.0).ok().filter(|_| days < CENTURY_DAYS);
@@ -203,7 +203,7 @@ fn days_and_end_date(days: f64) -> [String; 2] {
     }
 }
 
-/// What payments of a day ask for, and how long the nodes' own disks last.
+/// Formats the resources that each daily payment volume requires, and how long the nodes' own disks last.
 fn format_capacity_plan(plans: &[Sizing]) -> String {
     let columns = [
         Column::Number("payments a day"),

@@ -1,6 +1,6 @@
-//! `fen customer`: who a customer is, all that he has, and what he may do.
+//! `fen customer`: shows and updates a customer's identity, holdings, status and limits.
 //!
-//! Tested by `ops/fen/tests/clerk.rs`.
+//! Tested by `ops/fen/tests/teller.rs`.
 
 mod file;
 
@@ -97,7 +97,7 @@ struct Changes {
 }
 
 impl Changes {
-    /// The limits that are stated, by the names of `set_customer`.
+    /// Returns the specified limits, under their field names in `set_customer`.
     fn limits(&self) -> impl Iterator<Item = (&'static str, &str)> {
         let limits = [
             ("day_max", &self.day_max),
@@ -108,7 +108,7 @@ impl Changes {
         limits.into_iter().filter_map(|(name, text)| Some((name, text.as_deref()?)))
     }
 
-    /// The record with what is changed; `None` where nothing is.
+    /// Returns the record with the changes applied, or `None` if nothing changes.
     fn apply_to(
         &self,
         current: Option<&CustomerResponse>,
@@ -150,12 +150,12 @@ impl Changes {
     }
 }
 
-/// The names of the customers of some books, which are open.
+/// Returns the customer file of a ledger, which must already be open.
 pub(crate) fn file_of(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, Failure> {
     file::open_customer_file(books)
 }
 
-/// What is agreed on accounts.
+/// Returns the agreements on the given accounts.
 fn agreed(connection: &dyn Connection, accounts: &[Account]) -> Result<Vec<Option<AgreementsResponse>>, Failure> {
     Ok(connection.run_report(question::Rules(accounts.iter().map(|account| account.id).collect()))?)
 }
@@ -164,7 +164,7 @@ fn record_of(agreed: &[Option<AgreementsResponse>]) -> Option<&CustomerResponse>
     agreed.iter().flatten().find_map(|agreed| agreed.customer.as_ref())
 }
 
-/// Keeps a record for all of a customer's accounts.
+/// Stores a customer record on all of the customer's accounts.
 fn store_record(connection: &dyn Connection, accounts: &[Account], mut record: Map<String, Value>) -> Result<(), Failure> {
     record.retain(|name, _| !name.starts_with("paid_"));
     for account in accounts {
@@ -191,7 +191,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if let Some(specified) = arguments.details.specified() {
         file::report_lagging_nodes(&customer_file.change(vec![(customer, specified)])?);
     }
-    // Nodes of an earlier release have no names.
+    // Nodes of an earlier release have no customer file.
     let details = customer_file.details(customer).unwrap_or_default();
     if accounts.is_empty() && details.is_none() {
         return Err(Failure::rejected(translate!("there is no customer {}", customer))
@@ -200,7 +200,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let mut rules = agreed(connection.as_ref(), &accounts)?;
     if let Some(record) = arguments.changes.apply_to(record_of(&rules), &accounts)? {
         if arguments.changes.state.as_deref() == Some("closed") {
-            // Nobody pays a closed customer, or is paid by him: what he has, and what he owes, would stay for ever.
+            // A closed customer can neither pay nor be paid, so any balance or debt would remain forever.
             if let Some(unsettled_item) = customer::unsettled(connection.as_ref(), &accounts)? {
                 return Err(file::unsettled(&unsettled_item)
                     .help("pay out what is there, or have it paid in; `fen loan repay` settles a loan"));
@@ -227,16 +227,16 @@ fn parse_json(text: &str) -> Result<Value, Failure> {
         .map_err(|error| Failure::unreachable(translate!("the answer cannot be read: {}", error)))
 }
 
-/// All that a customer has.
+/// A customer's details, accounts, deposits and loans.
 struct CustomerReport {
     customer: u64,
-    /// What the customer file has.
+    /// The details from the customer file.
     details: CustomerDetails,
     accounts: Vec<Account>,
-    /// By account: what is agreed beside its balance.
+    /// The agreements on each account.
     rules: Vec<Option<AgreementsResponse>>,
     deposits: Vec<DepositResponse>,
-    /// With the ledger of each.
+    /// The loans, each with its ledger code.
     loans: Vec<(u32, LoanResponse)>,
 }
 
@@ -264,7 +264,7 @@ impl CustomerReport {
         Ok(output.to_string() + "\n")
     }
 
-    /// Where he is reached; nothing where that is not known.
+    /// Formats the customer's contact details. Empty if there are none.
     fn contacts(&self) -> String {
         let fields = DetailField::ALL.into_iter().skip(1);
         let present = fields.map(|field| (field, self.details.get(field))).filter(|(_, text)| !text.is_empty());
@@ -277,7 +277,7 @@ impl CustomerReport {
         }
     }
 
-    /// What he may do, in a few lines; nothing where no record is kept.
+    /// Formats the customer's status and limits. Empty if there is no record.
     fn record(&self) -> String {
         let Some(record) = record_of(&self.rules) else { return String::new() };
         let ledger = record.ledger;
@@ -389,7 +389,7 @@ impl CustomerReport {
     }
 }
 
-/// What a court or the bank holds of an account; empty for nothing.
+/// Formats the amount that a court or the bank holds on an account. Empty if there is no hold.
 fn format_holds(agreed: &AgreementsResponse, ledger: u32) -> String {
     match agreed.holds.iter().map(HoldResponse::minor).sum::<Option<u128>>() {
         Some(0) => String::new(),

@@ -1,4 +1,4 @@
-//! `fen day-end`: closes business days, chunk by chunk, and tells how far they are closed.
+//! `fen day-end`: closes business days in chunks, and shows the last closed day.
 
 use crate::batch::{self, Bank, BatchLocation, run_files};
 use crate::books::LedgerArguments;
@@ -81,7 +81,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Action::Run { through, books, files, rules } => {
             let rules = batch::rules(rules.as_deref())?;
             let location = BatchLocation::from(books.clone()).with_files(files.clone());
-            // Who names a bank's first day may begin its books with that.
+            // With an explicit date, this may be the first command on a new ledger.
             let bank = if through.is_some() { location.open() } else { location.open_existing() };
             close(&bank?, &rules, *through, json)
         }
@@ -145,12 +145,12 @@ fn close(bank: &Bank, rules: &LoadedRules, through: Option<Day>, json: bool) -> 
     Ok(if is_closed(&last) { Exit::Done } else { Exit::Rejected })
 }
 
-/// Whether the day was closed.
+/// Returns whether the day was closed.
 fn is_closed(chunk: &DayEndReply) -> bool {
     chunk.outcome.status == LoanStatus::Created
 }
 
-/// What to ask before days are closed that are still to come.
+/// Returns the confirmation prompt for closing future days, if one is needed.
 fn question(through: BusinessDate, today: BusinessDate) -> Option<String> {
     let ahead = through.get().checked_sub(today.get()).filter(|days| *days > 0)?;
     let days = crate::print::plural(u64::from(ahead.unsigned_abs()), "day", "days");
@@ -163,7 +163,7 @@ fn question(through: BusinessDate, today: BusinessDate) -> Option<String> {
     ))
 }
 
-/// Why a day was not closed.
+/// Returns the error that explains why a day was not closed.
 fn rejection(through: BusinessDate, last: &DayEndReply) -> Failure {
     let (day, business_date) = (date(through), date(last.business_date));
     let status = last.outcome.status.name();

@@ -1,6 +1,8 @@
-//! `fen decide`: features on standard input, decisions on standard output, one a line; recorded in the books, and paid out in the same call.
+//! `fen decide`: reads features from standard input and writes decisions to standard output, one per line.
+//! Decisions can be recorded in the ledger and disbursed in the same call.
 //!
-//! The rules are `fen-credit`'; here is only their edge. Tested by `ops/fen/tests/decisions.rs`.
+//! The rules are in `fen-credit`; this module is only the command-line interface. Tested by
+//! `ops/fen/tests/decisions.rs`.
 
 mod output;
 pub(crate) mod line;
@@ -81,7 +83,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     })
 }
 
-/// Decides one case, records it, and says what the command would say.
+/// Decides and records one case, and returns the text that the command would print.
 pub(crate) fn decide_one(policy: &Path, books: &dyn Connection, line: &str) -> Result<String, Failure> {
     let line_decider = LineDecider::open(policy, Some(books), None, false)?;
     let mut reader = FeatureReader::new(line_decider.credit.decider().schema());
@@ -92,13 +94,13 @@ pub(crate) fn decide_one(policy: &Path, books: &dyn Connection, line: &str) -> R
     Ok(output_text.map_err(|errors| Failure::rejected(errors.to_message()))?.0)
 }
 
-/// The books that decisions are recorded in, if there are any.
+/// Opens the ledger in which decisions are recorded, if one is specified.
 fn books(arguments: &Arguments) -> Result<Option<Arc<dyn Connection>>, Failure> {
     let at = LedgerArguments::from(arguments.books.clone());
     match (arguments.books.is_missing(), arguments.disburse) {
         (true, None) => Ok(None),
         (true, Some(_)) => Err(Failure::usage("--disburse needs the books: --data or --endpoint")),
-        // Loans are paid out of books that are there; decisions may be the first thing in new ones.
+        // Disbursement needs an existing ledger, whereas a decision may be the first entry in a new one.
         (false, Some(_)) => Ok(Some(at.open()?)),
         (false, None) => Ok(Some(at.open_or_create()?)),
     }
@@ -108,15 +110,16 @@ fn now() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())
 }
 
-/// What answers a line, or says what is wrong with it: the text, and whether all was done.
+/// A handler for one input line or its parse error. Returns the output text and whether the line fully
+/// succeeded.
 pub(crate) type LineHandler<'a> =
     dyn FnMut(Result<&[u8], LineErrors>, u64) -> Result<(String, bool), Failure> + 'a;
 
-/// Answers each line of standard input, before the next one is read.
+/// Processes standard input line by line, writing each result before reading the next line.
 pub(crate) fn for_each_line(handler: &mut LineHandler) -> Result<Exit, Failure> {
     let read_error = |error| Failure::unreachable(format!("standard input cannot be read: {error}"));
     let write_error = |error| Failure::unreachable(format!("standard output cannot be written: {error}"));
-    // As Windows and spreadsheets save them: with a mark, or in UTF-16.
+    // Accept a byte order mark or UTF-16, as written by Windows and spreadsheets.
     let mut input = BufReader::new(TextReader::interactive(std::io::stdin().lock(), None));
     let mut output = fen_export::output();
     let (mut buffer, mut exit) = (Vec::new(), Exit::Done);
@@ -138,14 +141,15 @@ pub(crate) fn for_each_line(handler: &mut LineHandler) -> Result<Exit, Failure> 
     Ok(exit)
 }
 
-/// What decides the lines, and how it answers.
+/// Decides input lines and formats the results.
 struct LineDecider<'b> {
     credit: credit::DecisionService<'b>,
     json: bool,
 }
 
 impl<'b> LineDecider<'b> {
-    /// With a policy, the books that it records in, and the product under which it pays out.
+    /// Creates a decider from a policy, the ledger in which to record, and the product under which to
+    /// disburse.
     fn open(
         policy: &Path,
         books: Option<&'b dyn Connection>,
@@ -162,7 +166,7 @@ impl<'b> LineDecider<'b> {
         Ok(Self { credit: credit::DecisionService::new(decider, dir, recorder), json })
     }
 
-    /// Refuses a product under which nothing could be paid out.
+    /// Rejects a product under which no loan could be disbursed.
     fn check_disbursable(&self) -> Result<(), Failure> {
         let Some(DecisionRecorder { connection: books, product: Some(product) }) = self.credit.recorder() else {
             return Ok(());
@@ -170,7 +174,8 @@ impl<'b> LineDecider<'b> {
         disburse::check(books, product, self.credit.decider())
     }
 
-    /// The answer to a case, and whether all was done that was decided; or why the books took nothing of it.
+    /// Returns the output for a case and whether its decision was fully carried out, or the reason why the
+    /// ledger rejected it entirely.
     fn decide_case(
         &self,
         case: &Case,

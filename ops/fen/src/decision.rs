@@ -1,6 +1,7 @@
-//! `fen decision`: what the books have of decisions, and whether they can be repeated.
+//! `fen decision`: looks up recorded decisions and checks that they can be reproduced.
 //!
-//! An auditor has the features, the model and the policy; the books have the hashes. Tested by `ops/fen/tests/decisions.rs`.
+//! An auditor supplies the features, the model and the policy; the ledger stores their hashes. Tested by
+//! `ops/fen/tests/decisions.rs`.
 
 use crate::books::LedgerArguments;
 use crate::decide::for_each_line;
@@ -156,7 +157,7 @@ fn check(arguments: &Check, json: bool) -> Result<Exit, Failure> {
     })
 }
 
-/// Decides a case again, and says whether it comes out as recorded.
+/// Decides a case again and reports whether the result matches the recorded one.
 fn reproduce(
     recorder: &DecisionRecorder,
     decider: &Decider,
@@ -198,7 +199,7 @@ fn day_of(recorded: &StoredDecision) -> &str {
     recorded.decided_on.as_deref().unwrap_or("an unknown day")
 }
 
-/// The first thing that a decision has otherwise than it is recorded.
+/// Returns the first difference between a decision and its record.
 fn difference(recorded: &StoredDecision, decision: &Decision) -> Option<&'static str> {
     let parts = [
         ("it was decided by another policy", &recorded.policy, decision.policy.to_string()),

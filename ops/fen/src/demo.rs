@@ -1,8 +1,8 @@
-//! `fen demo`: a banker's tour of the books, with no set-up: everything happens in a directory of its own that is
-//! gone afterwards.
+//! `fen demo`: a guided tour of the ledger for bankers. It needs no setup and runs in a temporary directory
+//! that is removed afterwards.
 //!
-//! What it prints it has done: each figure is read from the ledger, and the tour fails (exit 1) where the ledger
-//! does not do what the text says.
+//! Everything that it prints has really happened: each number is read from the ledger, and the tour fails
+//! (exit 1) if the ledger does not behave as described.
 
 mod crash;
 mod load;
@@ -38,7 +38,7 @@ pub(crate) struct Arguments {
     keep: bool,
 }
 
-/// What the tour has to tell machines.
+/// The tour's machine-readable results.
 #[derive(serde::Serialize)]
 struct TourReport {
     acknowledged: u64,
@@ -97,7 +97,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(if passed { Exit::Done } else { Exit::Rejected })
 }
 
-/// Leaves the nodes running until Ctrl-C, for who follows the link.
+/// Keeps the nodes running until Ctrl-C, so that the user can open the console link.
 async fn keep(mut cluster: LocalCluster, cluster_dir: &Path, json: bool) -> Result<(), Failure> {
     let url = console_link(&cluster, Some(cluster_dir)).await?;
     print_stdout(&if json {
@@ -113,7 +113,7 @@ async fn keep(mut cluster: LocalCluster, cluster_dir: &Path, json: bool) -> Resu
     until_stopped(supervise(&mut cluster)).await
 }
 
-/// The trial balance, and where to look next.
+/// Prints the trial balance and suggestions for next steps.
 fn conclude(
     ledger: &Ledger,
     crash: &crash::CrashReport,
@@ -160,7 +160,7 @@ fn conclude(
     })
 }
 
-/// A line that tells the parts of the tour apart.
+/// Formats a section heading.
 fn heading(text: &str) -> String {
     format!("\n{text}\n{}\n", "-".repeat(text.chars().count()))
 }
@@ -181,7 +181,7 @@ fn next_steps(started: Instant) -> String {
     )
 }
 
-/// The path as the child process wants it.
+/// Converts a path to a string argument for the child process.
 fn path_text(path: &Path) -> Result<&str, Failure> {
     path.to_str().ok_or_else(|| Failure::unreachable(format!("{}: the path is not UTF-8", path.display())))
 }

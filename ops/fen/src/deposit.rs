@@ -1,4 +1,4 @@
-//! `fen deposit`: accounts that earn interest, and the products by which they do.
+//! `fen deposit`: interest-bearing accounts and their products.
 
 use crate::books::LedgerArguments;
 use crate::calendar;
@@ -199,7 +199,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 "value_on": on.to_string()});
             let connection = books.open()?;
             let id = (AccountId::new(*account), TransferId::new(*transfer));
-            // What interest that is posted lacks is known to the cent from the account's history alone.
+            // The exact correction to posted interest can only be calculated from the account's history.
             if let Ok(correction) = fen_workflows::interest::correction(connection.as_ref(), id.0, id.1, *on) {
                 event["interest"] = json!(correction.interest.to_string());
                 event["tax"] = json!(correction.tax.to_string());

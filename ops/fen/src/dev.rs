@@ -1,7 +1,8 @@
-//! `fen dev`: a whole cluster on this machine, in one command.
+//! `fen dev`: starts a complete local cluster with one command.
 //!
-//! Each node is a process of its own, so that one can be killed to see what happens; it is started again after a
-//! moment. Everything lies in one folder: an authority drawn for it, certificates, configurations, data.
+//! Each node is a separate process, so that one can be killed to observe a failure; it is restarted shortly
+//! afterwards. Everything is stored in one directory: a generated CA, certificates, configuration files and
+//! data.
 
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::connect::{ClusterArgs, block_on};
@@ -11,11 +12,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// The ports of the console, for browsers without a certificate, are counted from so far above the clients'.
+/// Offset from the client ports to the console ports, which browsers use without a certificate.
 pub(crate) const CONSOLE_PORT_OFFSET: u16 = 300;
-/// How long a node that ended stays down.
+/// Delay before a node that exited is restarted.
 const RESTART_DELAY: Duration = Duration::from_secs(2);
-/// How often the nodes are looked after.
+/// Interval between checks of the node processes.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Run a test cluster on this machine.
@@ -68,7 +69,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         }
         let directory = (!is_plaintext).then_some(arguments.data.as_path());
         let console = console_link(&cluster, directory).await?;
-        // At once: who waits for the nodes may close the output when it reads that they are up.
+        // Written in one call: a script that waits for the nodes may close the pipe as soon as it reads that
+        // they are up.
         print_stdout(&format!(
             "{} nodes are up; Ctrl-C stops them\n  fen cluster status --endpoint {}{certificates}\nconsole: {console}\n",
             cluster.size(),
@@ -79,10 +81,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// A link to the console of the first node, for the holder of the client's certificate in a folder.
+/// Returns a login link to the first node's console, for the holder of the client certificate in a directory.
 pub(crate) async fn console_link(cluster: &LocalCluster, directory: Option<&Path>) -> Result<String, Failure> {
     let reach = ClusterArgs::new(cluster.endpoints().into_iter().take(1).collect(), directory.map(Path::to_owned));
-    // A token of the bank's issuer means nothing to these nodes.
+    // These nodes do not accept tokens from the bank's issuer.
     crate::console::login_link(&reach.client_without_token()?).await
 }
 
@@ -96,7 +98,8 @@ fn failure(error: LocalError) -> Failure {
     }
 }
 
-/// Works until it is told to stop. It listens from the beginning: in the background of a script, an interrupt that nobody listens for is lost.
+/// Runs `work` until a stop signal arrives. Handlers are installed first, because a script's background job
+/// loses an interrupt that has no handler.
 pub(crate) async fn until_stopped(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
     let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("signals: {error}")));
     let (mut terminated, mut interrupted) =
@@ -108,7 +111,7 @@ pub(crate) async fn until_stopped(work: impl Future<Output = Result<(), Failure>
     }
 }
 
-/// Starts nodes again that have ended, for ever.
+/// Restarts nodes that exit, indefinitely.
 pub(crate) async fn supervise(cluster: &mut LocalCluster) -> Result<(), Failure> {
     let mut down_since: Vec<Option<Instant>> = vec![None; cluster.size()];
     loop {

@@ -1,4 +1,4 @@
-//! What a broken world means to the person at the terminal.
+//! Converts I/O, storage and connection errors to command failures.
 
 use crate::exit::Failure;
 use crate::i18n::translate;
@@ -8,12 +8,12 @@ use fen_ledger::{LedgerError, Ledger};
 use fen_workflows::order::OrderError;
 use std::path::Path;
 
-/// What says that a directory is a ledger's.
+/// The file that marks a directory as a ledger's data directory.
 const FORMAT_FILE: &str = "FORMAT";
-/// What a node keeps in its data directory, and in the folder of each shard there.
+/// Entries found in a node's data directory or in one of its shard directories.
 const NODE_ENTRIES: [&str; 4] = ["shards", "journal", "log", "checkpoint"];
 
-/// Opens the ledger of a data directory, which may be new.
+/// Opens the ledger in a data directory, creating it if necessary.
 pub(crate) fn open(directory: &Path) -> Result<Ledger, Failure> {
     let has = |name: &str| directory.join(name).exists();
     if !has(FORMAT_FILE) && NODE_ENTRIES.into_iter().any(has) {
@@ -23,7 +23,7 @@ pub(crate) fn open(directory: &Path) -> Result<Ledger, Failure> {
     Ledger::open(directory).map_err(|error| Failure::unreachable(format!("{}: {error}", directory.display())))
 }
 
-/// Opens the ledger of a data directory that has one.
+/// Opens an existing ledger in a data directory.
 pub(crate) fn open_existing(directory: &Path) -> Result<Ledger, Failure> {
     require_ledger(directory)?;
     open(directory)
@@ -33,7 +33,7 @@ fn not_a_ledger<T>(directory: &Path, reason: &str) -> Result<T, Failure> {
     Err(Failure::unreachable(format!("{}: {reason}", directory.display())))
 }
 
-/// Opening makes books where there are none; looking must not.
+/// Checks that a directory holds a ledger. Opening would create one, which read-only commands must not do.
 fn require_ledger(directory: &Path) -> Result<(), Failure> {
     let is_ledger = std::fs::read_dir(directory).map(|_| directory.join(FORMAT_FILE).exists());
     let found = match is_ledger {
@@ -44,7 +44,7 @@ fn require_ledger(directory: &Path) -> Result<(), Failure> {
     found.map_err(|failure| failure.help("name the directory of a ledger"))
 }
 
-/// What a fault of the authority means to the person at the terminal.
+/// Converts a CA error to a command failure.
 pub(crate) fn ca_failure(error: CertificateError) -> Failure {
     match error {
         CertificateError::Rejected(reason) => Failure::rejected(reason),
@@ -53,7 +53,7 @@ pub(crate) fn ca_failure(error: CertificateError) -> Failure {
     }
 }
 
-/// A question that was refused, a piece of history that is damaged, or a ledger that stopped.
+/// Converts a rejected query, corrupt history or a stopped ledger to a command failure.
 pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
     match error {
         LedgerError::Cursor(_) => Failure::rejected(error.to_string())
@@ -70,13 +70,13 @@ pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
     }
 }
 
-/// The ledger stopped while it was in use.
+/// Returns the failure for a ledger that stopped while in use.
 pub(crate) fn ledger_stopped(error: &LedgerError) -> Failure {
     Failure::unreachable(translate!("the ledger has stopped: {}", error))
         .help("what was answered is safe; open it again, it recovers by itself, and `fen verify` tells what is wrong")
 }
 
-/// Books that gave no answer, wherever they are.
+/// Converts an error from a local or remote ledger.
 impl From<ConnectionError> for Failure {
     fn from(error: ConnectionError) -> Self {
         match error {
@@ -91,7 +91,7 @@ impl From<ConnectionError> for Failure {
     }
 }
 
-/// An order without an outcome.
+/// Converts the error of a command that produced no outcome.
 impl From<OrderError> for Failure {
     fn from(error: OrderError) -> Self {
         match error {

@@ -1,11 +1,12 @@
-//! `fen exec`: JSON commands on standard input, one a line; outcomes on standard output, one a line.
+//! `fen exec`: reads one JSON command per line from standard input and writes one result per line to standard
+//! output.
 //!
-//! **Invariants.** Every line gets exactly one line of reply, flushed before the next line is read. A line that is
-//! no command changes nothing, is answered with its place and reason, and does not end the session. A refusal by
-//! the book is an outcome, not an error.
+//! **Invariants.** Every input line gets exactly one reply line, flushed before the next line is read. An
+//! invalid line changes nothing, gets an error with its position and reason, and does not end the session. A
+//! rejection by the book is a result, not an error.
 //!
-//! **Limits.** A line has at most 16 MiB, a command at most 8,189 events.
-//! Tested in the modules below, and through the binary in `ops/fen/tests/exec.rs`.
+//! **Limits.** At most 16 MiB per line and 8,189 events per command. Tested in the submodules, and through
+//! the binary in `ops/fen/tests/exec.rs`.
 
 use crate::books::{cluster_with_timeout, reach};
 use crate::decide::line::{self, PolicyCache};
@@ -28,7 +29,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::os::fd::{AsFd as _, BorrowedFd};
 use std::sync::Arc;
 
-/// Where the clock of an in-memory ledger starts: 2020-01-01T00:00Z, so that there is a past to import from.
+/// The initial clock of an in-memory ledger: 2020-01-01T00:00Z, which leaves room for importing past events.
 pub(crate) const MEMORY_START: Timestamp = Timestamp::new(1_577_836_800_000_000_000);
 
 /// Run JSON commands from standard input, one per line, and print one result per line.
@@ -131,7 +132,7 @@ enum NumberForm {
     Text,
 }
 
-/// Writes answers in that form; each comes in one piece.
+/// Writes replies in the selected number format. Each reply must arrive in a single write.
 struct ReplyWriter<W>(W, Option<NumberForm>);
 
 impl<W: Write> Write for ReplyWriter<W> {
@@ -170,12 +171,12 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     execute_lines(&arguments.place, input_mode, &mut input, &mut output)
 }
 
-/// How lines come.
+/// The source of the input lines.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum InputMode {
-    /// From somebody who may wait for each reply before the next line.
+    /// An interactive caller, who may wait for each reply before sending the next line.
     Interactive,
-    /// From a file, at whose end empty lines are no commands.
+    /// A file, whose trailing empty lines are ignored.
     File,
 }
 
@@ -184,7 +185,7 @@ fn is_regular_file(input: BorrowedFd<'_>) -> bool {
     file.and_then(|file| file.metadata()).is_ok_and(|metadata| metadata.is_file())
 }
 
-/// Whether the input is UTF-16, as some shells write files; a mark of UTF-8 before it is taken away.
+/// Returns whether the input is UTF-16, which some shells write. Consumes a leading UTF-8 byte order mark.
 fn is_utf16(input: &mut impl BufRead) -> Result<bool, Failure> {
     let prefix = input.fill_buf().map_err(stdin_failure)?;
     if prefix.starts_with(b"\xef\xbb\xbf") {
@@ -201,7 +202,7 @@ fn stdin_failure(error: std::io::Error) -> Failure {
     Failure::unreachable(format!("standard input cannot be read: {error}"))
 }
 
-/// Carries out every line and answers it.
+/// Executes each line and writes its reply.
 pub(crate) fn execute_lines(
     location: &ExecLedger,
     input_mode: InputMode,
@@ -218,16 +219,16 @@ pub(crate) fn execute_lines(
     session((clock, input_mode), input, output, &mut handle)
 }
 
-/// An order to the books.
+/// Executes one ledger command.
 fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResult {
     match books.execute_parsed(line, command) {
         Ok(reply) => Ok(Ok(reply)),
-        // What one ledger would do and several shards cannot: an answer to this line, not the end.
+        // A single ledger would accept this but a sharded cluster cannot. It is an error for this line only.
         Err(ConnectionError::Rejected(reason)) => Ok(Err(Path::Root.error(reason))),
         Err(ConnectionError::Ledger(end @ LedgerError::ClockAtItsEnd)) => {
             Ok(Err(Path::Root.error(format!("{end}; nothing more can be posted"))))
         }
-        // Nothing of the line was done, and the ledger goes on.
+        // The line had no effect, and the ledger is still running.
         Err(ConnectionError::Ledger(
             error @ (LedgerError::DiskFull(_) | LedgerError::TooLarge { .. } | LedgerError::Unreadable(_)),
         )) => Ok(Err(Path::Root.error(error.to_string()))),
@@ -239,7 +240,7 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
 }
 
 impl ExecLedger {
-    /// Whether it is nowhere but in memory, and gone when the command ends.
+    /// Returns whether the ledger is in memory only, and so discarded when the command exits.
     pub(crate) fn is_memory(&self) -> bool {
         self.books.is_missing()
     }
@@ -253,19 +254,19 @@ impl ExecLedger {
     }
 }
 
-/// Whose clock the ledger goes by.
+/// The clock that the ledger uses.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Clock {
-    /// Its own, moved by events and `tick`.
+    /// A simulated clock, advanced by events and `tick`.
     Simulated,
-    /// Real time: `tick` is refused.
+    /// The wall clock; `tick` is rejected.
     Wall,
 }
 
-/// A line's reply, or what is wrong with the line, or why there are no more replies.
+/// A line's reply, an error in the line, or a fatal error that ends the session.
 type LineResult = Result<Result<String, FieldError>, Failure>;
 
-/// Answers line after line until the input ends.
+/// Replies to each line until the input ends.
 fn session(
     (clock, input_mode): (Clock, InputMode),
     input: &mut impl BufRead,
@@ -275,7 +276,7 @@ fn session(
     let stdout_failure = |error| Failure::unreachable(format!("standard output cannot be written: {error}"));
     let mut exit = Exit::Done;
     let mut buffer = Vec::new();
-    // Empty lines of a file are answered when another line shows that they stand between commands.
+    // An empty line in a file gets a reply only once a later line shows that it is not trailing.
     let mut empty = Vec::new();
     for number in 1_u64.. {
         let parsed = match next_line(input, &mut buffer, LINE_SIZE_MAX).map_err(stdin_failure)? {
@@ -312,15 +313,15 @@ fn empty_line_error() -> FieldError {
     Path::Root.error("the line is empty; a command is {\"op\": NAME, ...}")
 }
 
-/// What a line asks for.
+/// The request on one line.
 enum LineRequest<'l> {
-    /// An order to the books.
+    /// A ledger command.
     Command(ExecCommand),
-    /// A decision, by these fields.
+    /// A credit decision with these fields.
     Decision(Vec<Field<'l>>),
 }
 
-/// A line and what it asks for, or what is wrong with it.
+/// Parses a line and returns its text and request.
 fn parse_line(line: &[u8], clock: Clock) -> Result<(&str, LineRequest<'_>), FieldError> {
     let text = std::str::from_utf8(line)
         .map_err(|error| Path::Root.error(format!("not UTF-8 after byte {}", error.valid_up_to())))?;

@@ -1,24 +1,24 @@
-//! How a command of `fen` ends: the exit codes, and the sentence that goes to stderr.
+//! Exit codes of `fen` commands, and the error message written to stderr.
 
 use crate::i18n::translate_error;
 use std::fmt;
 use std::process::ExitCode;
 
-/// The exit codes, the same for every command.
+/// The exit codes, which are the same for every command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Exit {
-    /// Done, and nothing was found wrong.
+    /// The command succeeded and found no problems.
     Done,
-    /// The input was refused, or something was found wrong.
+    /// The input was rejected, or a problem was found.
     Rejected,
-    /// The command was called wrongly.
+    /// The command was invoked incorrectly.
     Usage,
-    /// What it needs cannot be reached or opened.
+    /// A required resource cannot be reached or opened.
     Unreachable,
 }
 
 impl Exit {
-    /// The number that the shell sees.
+    /// Returns the process exit code.
     pub(crate) fn code(self) -> u8 {
         match self {
             Self::Done => 0,
@@ -35,7 +35,7 @@ impl From<Exit> for ExitCode {
     }
 }
 
-/// Commands that are whole but for the books.
+/// Commands that need no arguments other than the ledger's location.
 const COMPLETE_COMMANDS: [&str; 10] = [
     "batch run",
     "batch standing list",
@@ -49,7 +49,7 @@ const COMPLETE_COMMANDS: [&str; 10] = [
     "verify",
 ];
 
-/// Why a command stopped: what is wrong and where, and what to do.
+/// A command failure: what went wrong and where, and the remedy.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Failure {
     exit: Exit,
@@ -58,33 +58,35 @@ pub(crate) struct Failure {
 }
 
 impl Failure {
-    /// What `translate!` did not make is translated here: texts without parts, and what layers below say.
+    /// Creates a failure, translating text that did not come from `translate!`: fixed strings and messages
+    /// from lower layers.
     fn new(exit: Exit, message: &str) -> Self {
         Self { exit, message: translate_error(message), help: None }
     }
 
-    /// The input is wrong, or was refused.
+    /// Creates a failure for invalid or rejected input.
     pub(crate) fn rejected(message: impl Into<String>) -> Self {
         Self::new(Exit::Rejected, &message.into())
     }
 
-    /// The command, a configuration or a mapping is wrong.
+    /// Creates a failure for an invalid command line, configuration or mapping.
     pub(crate) fn usage(message: impl Into<String>) -> Self {
         Self::new(Exit::Usage, &message.into())
     }
 
-    /// Something cannot be opened, read, written or reached.
+    /// Creates a failure for a resource that cannot be opened, read, written or reached.
     pub(crate) fn unreachable(message: impl Into<String>) -> Self {
         Self::new(Exit::Unreachable, &message.into())
     }
 
-    /// Adds what the reader can do about it.
+    /// Adds a remedy.
     #[must_use]
     pub(crate) fn help(self, help: impl Into<String>) -> Self {
         Self { help: Some(translate_error(&help.into())), ..self }
     }
 
-    /// With the books named in every command that the help proposes whole, so that it can be pasted.
+    /// Appends the ledger arguments to each otherwise complete command in the help text, so that it can be
+    /// pasted.
     #[must_use]
     pub(crate) fn with_ledger_arguments(self, books: &str) -> Self {
         let complete = |help: String, command: &&str| {
@@ -93,7 +95,7 @@ impl Failure {
         Self { help: self.help.map(|help| COMPLETE_COMMANDS.iter().fold(help, complete)), ..self }
     }
 
-    /// How the process ends because of it.
+    /// Returns the exit code for this failure.
     pub(crate) fn exit(&self) -> Exit {
         self.exit
     }
@@ -109,7 +111,7 @@ impl fmt::Display for Failure {
     }
 }
 
-/// Prints to standard output. Who closed it has read enough: that ends the command, quietly.
+/// Prints to standard output. If the reader has closed it, the command exits silently.
 pub(crate) fn print_stdout(text: &str) -> Result<(), Failure> {
     use std::io::Write as _;
     let mut out = fen_export::output();
@@ -118,9 +120,9 @@ pub(crate) fn print_stdout(text: &str) -> Result<(), Failure> {
         .map_err(|error| Failure::unreachable(translate!("standard output cannot be written: {}", error)))
 }
 
-/// Prints to standard error, where somebody may or may not read it.
+/// Prints to standard error, ignoring write errors.
 pub(crate) fn print_stderr(message: fmt::Arguments<'_>) {
     use std::io::Write as _;
-    // Nobody is left who could be told that it failed.
+    // There is nowhere left to report a failure.
     std::io::stderr().write_fmt(message).unwrap_or_default();
 }

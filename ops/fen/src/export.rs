@@ -1,4 +1,5 @@
-//! `fen export`: records of any range as CSV. Parquet is made by `fen-parquet`, a binary of its own (`ops/parquet`).
+//! `fen export`: exports any range of records as CSV. Parquet is written by a separate binary, `fen-parquet`
+//! (`ops/parquet`).
 
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, plural};

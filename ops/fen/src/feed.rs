@@ -1,7 +1,7 @@
-//! `fen feed`: what happened, as one JSON object a line, from any point of history on.
+//! `fen feed`: prints the change feed as one JSON object per line, starting from any position in the history.
 //!
-//! Each line bears the position behind it: a reader that was interrupted goes on from the last one that it has dealt
-//! with, and so gets every change at least once. Tested by `ops/fen/tests/feed.rs`.
+//! Each line carries the position that follows it. An interrupted reader resumes from the last line that it
+//! processed, and so receives every change at least once. Tested in `ops/fen/tests/feed.rs`.
 
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::exit::{Exit, Failure, print_stdout};
@@ -55,7 +55,7 @@ pub(crate) struct Arguments {
     limit: Option<u64>,
 }
 
-/// Changes that are written at once.
+/// Number of changes written at a time.
 const PAGE_CHANGES: u32 = 8_189;
 
 /// Runs the command.
@@ -79,7 +79,7 @@ fn run_local(arguments: &Arguments, data: &Path) -> Result<Exit, Failure> {
     let mut remaining = arguments.limit.unwrap_or(u64::MAX);
     let (mut exit, mut has_retried) = (Exit::Done, false);
     loop {
-        // Opened anew each time, so that others can write between.
+        // Reopened on each iteration, so that other processes can write in between.
         match open_existing(data) {
             Ok(ledger) => {
                 has_retried = false;
@@ -87,7 +87,7 @@ fn run_local(arguments: &Arguments, data: &Path) -> Result<Exit, Failure> {
                     exit = Exit::Rejected;
                 }
             }
-            // Held by somebody else, or let go of just now.
+            // Another process holds the directory or has only just released it.
             Err(_) if arguments.follow && data.is_dir() && (is_locked(data) || !has_retried) => {
                 has_retried = true;
                 std::thread::sleep(POLL_INTERVAL);
@@ -104,7 +104,7 @@ fn run_local(arguments: &Arguments, data: &Path) -> Result<Exit, Failure> {
     }
 }
 
-/// Tells all that there is from a position on.
+/// Prints all available changes from a position on.
 fn print_changes(ledger: &Ledger, request: &mut FeedRequest, remaining: &mut u64) -> Result<Exit, Failure> {
     let mut exit = Exit::Done;
     while *remaining > 0 {
@@ -129,10 +129,10 @@ fn print_changes(ledger: &Ledger, request: &mut FeedRequest, remaining: &mut u64
     Ok(exit)
 }
 
-/// How often a directory is looked at.
+/// Interval between polls of a data directory.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Whether somebody else holds the directory open.
+/// Returns whether another process holds the directory's lock.
 fn is_locked(data: &Path) -> bool {
     matches!(RealDisk::open(data), Err(OpenError::Locked { .. }))
 }

@@ -1,6 +1,7 @@
-//! `fen gl`: the bank's general ledger, by its own chart of accounts.
+//! `fen gl`: the bank's general ledger, based on its own chart of accounts.
 //!
-//! What is asked and posted is decided in `fen-accounting`; here are its arguments and how it is told. Tested by `ops/fen/tests/gl.rs`.
+//! Queries and postings are implemented in `fen-accounting`; this module handles arguments and output. Tested
+//! in `ops/fen/tests/gl.rs`.
 
 mod adjust;
 mod chart;
@@ -65,7 +66,7 @@ impl ChartArguments {
         read_chart(&self.chart)
     }
 
-    /// Both as arguments, for a command that is printed to be pasted.
+    /// Returns the chart and ledger arguments, for commands printed for copy and paste.
     fn arguments(&self) -> String {
         let chart = crate::print::shell_quote(&self.chart.display().to_string());
         let chart = if chart == "chart.toml" { String::new() } else { format!(" --chart {chart}") };
@@ -73,7 +74,7 @@ impl ChartArguments {
     }
 }
 
-/// Reads a chart, and names all that is wrong with it.
+/// Reads a chart of accounts and reports all its errors.
 fn read_chart(path: &Path) -> Result<Chart, Failure> {
     let name = path.display();
     let is_csv = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"));
@@ -110,17 +111,17 @@ impl From<AccountingError> for Failure {
     }
 }
 
-/// Money of any size with its currency's decimals.
+/// Formats an amount of any size with its currency's decimals.
 fn money(ledger: u32, total: Total) -> String {
     total.get().map_or_else(|| total.to_string(), |minor| crate::print::unsigned_money(ledger, minor))
 }
 
-/// The same for programs, without thousands signs.
+/// Formats an amount for machine-readable output, without thousands separators.
 fn plain_money(ledger: u32, total: Total) -> String {
     total.get().map_or_else(|| total.to_string(), |minor| fen_payments::values::money(minor, ledger))
 }
 
-/// A balance as its kind of account counts it: what is on the other side is negative.
+/// Returns a balance signed by its account kind's normal side: a balance on the opposite side is negative.
 fn signed(kind: AccountKind, sum: &DebitsAndCredits) -> (&'static str, Total) {
     let (side, amount) = sum.net();
     let is_normal_side = (side == PostingSide::Debit) == kind.is_debit() || amount == Total::default();

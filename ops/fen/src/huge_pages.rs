@@ -1,21 +1,22 @@
-//! Memory in huge pages, for programs that move much of it for long, or take much of it at once: a tenth more transfers with 10,000 accounts on one
-//! node, and large books that open sooner.
+//! Enables huge pages for commands that use a lot of memory for a long time or allocate a lot at once. This
+//! yields 10% more transfers with 10,000 accounts on one node, and large ledgers open faster.
 //!
-//! The C library asks the system for them where a variable says so at the start of a program, and at no other time. So the program
-//! takes its own place once: the same process with the same arguments. Who sets the variable himself, even to nothing, is left alone.
+//! glibc requests huge pages only if an environment variable is set at program start. The program therefore
+//! re-executes itself once, as the same process with the same arguments. If the user has set the variable,
+//! even to an empty value, it is left unchanged.
 
 use std::path::Path;
 
-/// Books are large from a checkpoint of this size on: some million accounts.
+/// The checkpoint size from which a ledger counts as large: a few million accounts.
 const LARGE_BYTES: u64 = 64 << 20;
 
-/// Whether the books in a directory take much memory.
+/// Returns whether the ledger in a directory needs a lot of memory.
 pub(crate) fn is_large_ledger(directory: &Path) -> bool {
     let Ok(files) = std::fs::read_dir(directory.join(fen_ledger::CHECKPOINT_FOLDER)) else { return false };
     files.flatten().filter_map(|file| file.metadata().ok()).any(|file| file.len() >= LARGE_BYTES)
 }
 
-/// Starts the program anew with huge pages, where there is something to gain; comes back where not.
+/// Re-executes the program with huge pages enabled. Returns only if that is unnecessary or fails.
 #[cfg(all(target_os = "linux", target_env = "gnu"))]
 pub(crate) fn enable() {
     use std::os::unix::process::CommandExt as _;
@@ -31,10 +32,10 @@ pub(crate) fn enable() {
     if let Some(name) = arguments.next() {
         command.arg0(name);
     }
-    // It comes back only with a fault: then small pages do.
+    // `exec` returns only on failure, in which case normal pages are used.
     let _exec_error = command.args(arguments).env(VARIABLE, "glibc.malloc.hugetlb=1").exec();
 }
 
-/// Elsewhere nothing is known to help.
+/// Does nothing: no equivalent is known on other platforms.
 #[cfg(not(all(target_os = "linux", target_env = "gnu")))]
 pub(crate) fn enable() {}

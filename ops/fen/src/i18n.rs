@@ -1,11 +1,11 @@
-//! What people read, in their language.
+//! Localisation of user-facing text.
 //!
-//! English stands in the code, where it is said. Each other language is a table from English in a file of its own, such as
-//! `words/chinese.rs`; what it lacks stays English. `FEN_LANG` chooses the language, else the locale does. Programs read JSON, CSV and
-//! names as they always were: nothing of that is looked up here.
+//! English text is inline in the code. Each other language is a table keyed by the English text, in its own
+//! file such as `words/chinese.rs`; missing entries fall back to English. `FEN_LANG` selects the language, or
+//! else the locale does. Machine-readable JSON, CSV and names are never translated.
 //!
-//! `{}` in a text stands for a part. A translation may number its parts (`{1}`), to put them in another order, or to leave out an
-//! English plural.
+//! `{}` in a text is a placeholder. A translation may number its placeholders (`{1}`) to reorder them or to
+//! omit an English plural.
 
 mod chinese;
 mod errors;
@@ -19,37 +19,37 @@ use std::fmt::{Display, Write as _};
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// English texts, each with what it says in another language.
+/// Pairs of an English text and its translation.
 type Translations = &'static [(&'static str, &'static str)];
 
-/// Another language than English.
+/// A language other than English.
 struct Language {
-    /// What the names of its locales begin with.
+    /// The prefix of its locale names.
     locale: &'static str,
-    /// By the English text, without line feeds around it. Where one English word means several things, what is meant stands behind it
-    /// in brackets: see [`sense`].
+    /// Translations keyed by the English text, without surrounding newlines. An ambiguous English word is
+    /// followed by its meaning in parentheses; see [`sense`].
     texts: &'static [Translations],
-    /// By the status. The first that has it counts.
+    /// Rejection messages keyed by status. The first table with an entry wins.
     rejections: &'static [Translations],
 }
 
-/// A further language is a further one of these.
+/// The supported languages. Add new ones here.
 static LANGUAGES: [&Language; 1] = [&chinese::CHINESE];
 
-/// The variables that name a language, the strongest first.
+/// The environment variables that select a language, in order of precedence.
 const VARIABLES: [&str; 4] = ["FEN_LANG", "LC_ALL", "LC_MESSAGES", "LANG"];
 
-/// The language that this program speaks; `None` for English.
+/// The active language, or `None` for English.
 static DICTIONARY: LazyLock<Option<Dictionary>> = LazyLock::new(|| {
     let language = select_language(|name| std::env::var(name).ok());
-    // Tests say what they expect in English, whoever runs them.
+    // Tests expect English regardless of the developer's locale.
     language.filter(|_| !cfg!(test)).map(Dictionary::new)
 });
 
-/// Whether programs read what is said now.
+/// Whether the current output is machine-readable and must stay in English.
 static IN_ENGLISH: AtomicBool = AtomicBool::new(false);
 
-/// A language's texts, to be looked up.
+/// A language's lookup tables.
 struct Dictionary {
     texts: HashMap<&'static str, &'static str>,
     rejections: HashMap<&'static str, &'static str>,
@@ -62,14 +62,15 @@ impl Dictionary {
         Self { texts: merge(language.texts), rejections: merge(language.rejections) }
     }
 
-    /// A text; a name that programs read too, `written_off`, is found by its words.
+    /// Looks up a text. An identifier such as `written_off` is also looked up with spaces for its
+    /// underscores.
     fn get(&self, english: &str) -> Option<&'static str> {
         let found = self.texts.get(english).copied();
         found.or_else(|| self.texts.get(&*english.replace('_', " ")).copied())
     }
 }
 
-/// The language that the first variable with a value names, if it is not English.
+/// Returns the language selected by the first non-empty variable, or `None` for English.
 fn select_language(variable: impl Fn(&str) -> Option<String>) -> Option<&'static Language> {
     let name = VARIABLES.into_iter().find_map(|name| variable(name).filter(|value| !value.is_empty()))?;
     LANGUAGES.into_iter().find(|language| name.to_lowercase().starts_with(language.locale))
@@ -79,7 +80,7 @@ fn active_dictionary() -> Option<&'static Dictionary> {
     DICTIONARY.as_ref().filter(|_| !IN_ENGLISH.load(Ordering::Relaxed))
 }
 
-/// Does something that programs will read, so that all it says is English.
+/// Runs a closure with translation disabled, for machine-readable output.
 pub(crate) fn in_english<T>(work: impl FnOnce() -> T) -> T {
     let before = IN_ENGLISH.swap(true, Ordering::Relaxed);
     let result = work();
@@ -87,36 +88,38 @@ pub(crate) fn in_english<T>(work: impl FnOnce() -> T) -> T {
     result
 }
 
-/// A text without parts.
+/// Translates a text without placeholders.
 pub(crate) fn translate(english: &str) -> &str {
     active_dictionary().and_then(|dictionary| dictionary.get(english)).unwrap_or(english)
 }
 
-/// A word that means several things in English; which one stands behind it in brackets, for the translation alone.
+/// Translates an ambiguous English word. The meaning that follows it in parentheses is used only to select
+/// the translation.
 pub(crate) fn sense(english: &str) -> &str {
     let word = || english.split(" (").next().unwrap_or_default();
     active_dictionary().and_then(|dictionary| dictionary.get(english)).unwrap_or_else(word)
 }
 
-/// A name that programs read too, such as that of a state, in words.
+/// Returns the display text for an identifier, such as the name of a state.
 pub(crate) fn display_name(name: &str) -> String {
     let found = active_dictionary().and_then(|dictionary| dictionary.get(name));
     found.map_or_else(|| name.replace('_', " "), str::to_owned)
 }
 
-/// What a refusal's status says; `None` where its name has to do.
+/// Returns the translated message for a rejection status, or `None` if the status name must be used.
 pub(crate) fn rejection(status: &str) -> Option<&'static str> {
     Some(active_dictionary()?.rejections.get(status)?.trim_end_matches('。'))
 }
 
-/// A text with its parts, for `translate!`. Line feeds around it are no part of what is translated.
+/// Translates a text and fills its placeholders, for `translate!`. Surrounding newlines are not part of the
+/// key.
 pub(crate) fn fill(english: &'static str, parts: &[&dyn Display]) -> String {
     let key = english.trim_matches('\n');
     let (before, after) = english.split_once(key).unwrap_or_default();
     [before, &substitute(translate(key), parts), after].concat()
 }
 
-/// Puts parts in their places: `{}` is the next one, `{1}` the second.
+/// Substitutes arguments: `{}` is the next one, and `{1}` is the second.
 fn substitute(text: &str, parts: &[&dyn Display]) -> String {
     let (mut out, mut rest, mut next) = (String::with_capacity(text.len() * 2), text, 0);
     while let Some((before, (placeholder, after))) =
@@ -132,13 +135,13 @@ fn substitute(text: &str, parts: &[&dyn Display]) -> String {
     out + rest
 }
 
-/// An English text, which has a place for each of these parts.
+/// Returns the English text after asserting that it has a placeholder for each argument.
 pub(crate) const fn checked_template(english: &'static str, parts: &[&str]) -> &'static str {
     assert!(placeholder_count(english) == parts.len(), "each part has its place in the text");
     english
 }
 
-/// How many parts an English text has.
+/// Counts the placeholders in an English text.
 const fn placeholder_count(english: &str) -> usize {
     let (bytes, mut index, mut count) = (english.as_bytes(), 0, 0);
     while index < bytes.len() {

@@ -1,16 +1,17 @@
-//! `fen import`: a bank's CSV into the ledger, by a mapping.
+//! `fen import`: imports a bank's CSV into the ledger using a mapping.
 //!
-//! The files are read once (`check`): every row is held against the mapping and kept in the order of its day, and
-//! nothing is posted, so a file that cannot be read leaves the books untouched. Then the rows of each day are put in their
-//! order and compared with the balances that the source printed; where these say that the file is misread, nothing is posted
-//! either. Only then are they posted, with stamps of their own days.
+//! The files are read once (`check`): every row is validated against the mapping and spooled in date order.
+//! Nothing is posted at this stage, so an invalid file leaves the ledger untouched. The rows of each day are
+//! then ordered and compared with the balances printed in the source; if those show that the file is being
+//! misread, nothing is posted either. Only then are the rows posted, with timestamps on their own dates.
 //!
-//! **Invariants.** A row is posted once, however often it is imported. Where an import was interrupted leaves no
-//! trace in the books. Nothing is rounded and no difference is repaired: what does not agree is named. Rows that were left out
-//! end with exit 1.
+//! **Invariants.** Imports are idempotent: a row is posted once, however often it is imported. An
+//! interruption leaves no trace in the ledger. Nothing is rounded and no discrepancy is corrected;
+//! discrepancies are reported. If any rows were omitted, the exit code is 1.
 //!
-//! **Limits.** Dates from 1970-01-02 on, in the past; accounts in memory, and the rows of one day.
-//! **Deliberately absent.** A language of expressions in mappings: a rule is a list of column values.
+//! **Limits.** Dates must be in the past and no earlier than 1970-01-02. All accounts and one day's rows are
+//! held in memory. **Deliberately not implemented.** An expression language for mappings: a rule is a list of
+//! column values.
 
 mod accounts;
 mod target;
@@ -69,7 +70,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use tempfile::TempDir;
 
-/// Rows that a rehearsal keeps in memory: 40 MB or so.
+/// The maximum number of rows that a dry run holds in memory, about 40 MB.
 const ROWS_IN_MEMORY_MAX: u64 = 250_000;
 
 /// Import CSV files from a bank. Can be interrupted and repeated: no row is posted twice.
@@ -111,7 +112,7 @@ fn batch_size(text: &str) -> Result<usize, String> {
 }
 
 impl Arguments {
-    /// The books that rows go into; for a rehearsal some in memory.
+    /// Opens the target ledger, or an in-memory one for a dry run.
     fn books(&self) -> Result<ImportTarget, Failure> {
         match &self.books.data {
             Some(directory) => Ok(ImportTarget(Arc::new(open(directory)?))),
@@ -122,7 +123,8 @@ impl Arguments {
         }
     }
 
-    /// The books for so many rows: a rehearsal of many is kept in a folder while it goes on, which is given too.
+    /// Opens the target ledger for this many rows. A large dry run uses a temporary directory, which is also
+    /// returned.
     fn open_ledger_for_rows(&self, rows: u64) -> Result<(ImportTarget, Option<TempDir>), Failure> {
         if !self.books.is_missing() || rows <= ROWS_IN_MEMORY_MAX {
             return Ok((self.books()?, None));
@@ -133,7 +135,8 @@ impl Arguments {
     }
 }
 
-/// Proposes a mapping, or imports what needs none; `named` is what the first file is called, where it is the copy of a pipe.
+/// Proposes a mapping, or imports files that need none. `original_name` is the original name of the first
+/// file if it was copied from a pipe.
 fn without_mapping(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Result<Exit, Failure> {
     if arguments.guess {
         let file = arguments.files.first();
@@ -164,7 +167,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     result
 }
 
-/// Files are gone through several times, which a pipe is not: copies of all where one is among them, and their folder.
+/// Copies any pipes among the inputs to a temporary directory, because files are read several times. Returns
+/// that directory and the resulting paths.
 fn copy_pipes(files: &[PathBuf]) -> Result<Option<(TempDir, Vec<PathBuf>)>, Failure> {
     let is_pipe =
         |path: &PathBuf| fs::metadata(path).is_ok_and(|metadata| !metadata.is_file() && !metadata.is_dir());
@@ -189,7 +193,7 @@ fn copy_pipes(files: &[PathBuf]) -> Result<Option<(TempDir, Vec<PathBuf>)>, Fail
     Ok(Some((temp_directory, paths)))
 }
 
-/// The text of a mapping.
+/// Reads a mapping file.
 fn read_mapping(map: &Path) -> Result<String, Failure> {
     read_document_file(map).map_err(|error| {
         let failure = Failure::unreachable(format!("{}: cannot be read: {error}", map.display()));
@@ -206,7 +210,8 @@ fn run_on(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Re
     }
     let mapping = Mapping::read(map, &text)?;
     let rule = BalanceRule::from_mapping(&mapping)?;
-    // Rows are sorted beside the books where these are there already; a file that is refused makes none.
+    // Sort the rows in the ledger's directory only if it already exists, so that a rejected file does not
+    // create one.
     let location = arguments.books.data.as_deref().filter(|directory| directory.is_dir());
     let mut checked = check(&arguments.files, &mapping, &text, location)?;
     rule.check(&mapping, &checked)?;
@@ -216,7 +221,7 @@ fn run_on(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Re
     }
 
     let cluster_address = reach(&arguments.books);
-    // The books are closed before their folder is removed.
+    // The ledger must be closed before its directory is removed.
     let (_dry_run_directory, ledger) = {
         let (ledger, temp_directory) = arguments.open_ledger_for_rows(checked.rows)?;
         (temp_directory, ledger)
@@ -273,7 +278,8 @@ fn run_on(arguments: &Arguments, original_name: Option<&Path>, json: bool) -> Re
     Ok(if is_complete { Exit::Done } else { Exit::Rejected })
 }
 
-/// Where marks and reports are kept: beside the books that they speak of.
+/// Returns the directory for progress marks and reports, which is inside the data directory of the ledger
+/// that they describe.
 fn imports_directory(data: Option<&Path>) -> Result<Option<PathBuf>, Failure> {
     let Some(data) = data else { return Ok(None) };
     let imports = data.join("imports");
@@ -282,7 +288,7 @@ fn imports_directory(data: Option<&Path>) -> Result<Option<PathBuf>, Failure> {
     Ok(Some(imports))
 }
 
-/// One import under way.
+/// A running import.
 struct Import<'a> {
     posting: BatchPoster<'a>,
     balance_checker: BalanceChecker,
@@ -292,7 +298,7 @@ struct Import<'a> {
 }
 
 impl Import<'_> {
-    /// Orders, judges and posts the rows day by day; says how many stand in several files.
+    /// Orders, checks and posts the rows day by day. Returns the number of rows that occur in several files.
     fn post(&mut self, mapping: &Mapping, checked: &Checked) -> Result<u64, Failure> {
         let bar = progress::items("posting", checked.rows);
         let mut days = Days::new(&checked.spool, checked.convention)?;
@@ -322,7 +328,8 @@ impl Import<'_> {
         Ok(days.overlapping())
     }
 
-    /// Notes how far the import is, unless a row was turned away: then every later import must meet it again.
+    /// Records the import's progress, unless a row was rejected, in which case every later import must
+    /// encounter that row again.
     fn save_progress(&self, last: u128) {
         let posted = self.posting.posted();
         if posted.rejected + posted.duplicates == 0 {
@@ -332,7 +339,8 @@ impl Import<'_> {
         }
     }
 
-    /// Reads every account of the import back: how many hold the sum of their rows, and the totals.
+    /// Reads back every imported account. Returns how many have a balance equal to the sum of their rows, and
+    /// the totals.
     fn read_back(
         &self,
         ledger: &ImportTarget,
@@ -363,7 +371,7 @@ impl Import<'_> {
     }
 }
 
-/// What the ledger knows a row by.
+/// Returns a row's id in the ledger.
 fn id_in_ledger(checked_row: &CheckedRow, name: &RowId, mapping: &Mapping, checked: &Checked) -> u128 {
     match mapping.records {
         ImportedKind::Transfers => name.id,
@@ -371,13 +379,14 @@ fn id_in_ledger(checked_row: &CheckedRow, name: &RowId, mapping: &Mapping, check
     }
 }
 
-/// Amounts of the mapping's currency as reports and the mapping itself have them: with a point.
+/// Returns the amount format used in reports and in the mapping itself: the mapping's currency with a decimal
+/// point.
 fn plain_form(mapping: &Mapping) -> AmountFormat {
     let decimals = mapping.amount.as_ref().map_or(0, |amount| amount.decimals);
     AmountFormat { decimal: Some('.'), ..AmountFormat::of(decimals) }
 }
 
-/// How printed balances are compared.
+/// The rules for comparing printed balances.
 #[derive(Clone, Copy)]
 struct BalanceRule {
     rounding: i128,
@@ -399,7 +408,8 @@ impl BalanceRule {
         BalanceChecker::new(mapping.order, self.rounding, self.opening)
     }
 
-    /// Goes through the rows once without posting: the printed balances may say that they are misread.
+    /// Makes one pass over the rows without posting, to detect from the printed balances whether they are
+    /// being misread.
     fn check(self, mapping: &Mapping, checked: &Checked) -> Result<(), Failure> {
         if mapping.balance.is_none() {
             return Ok(());

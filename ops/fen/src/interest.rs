@@ -1,6 +1,8 @@
-//! `fen interest`: a deposit's terms and movements as JSON on standard input, its interest postings on standard output.
+//! `fen interest`: reads a deposit's terms and movements as JSON from standard input, and writes its interest
+//! postings to standard output.
 //!
-//! The arithmetic is `fen-deposits`'; here is only its edge. The answer is one line of JSON, or with `--table` a table.
+//! The calculation is in `fen-deposits`; this module only handles input and output. The result is one line of
+//! JSON, or a table with `--table`.
 
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column};
@@ -84,7 +86,7 @@ fn invalid_terms(invalid: &FieldError) -> Failure {
     Failure::rejected(format!("{location}: {}", invalid.reason)).help("`fen interest --help` names every field")
 }
 
-/// Minor units in major ones, with their sign.
+/// Formats a signed amount of minor units in major units.
 fn money(amount: i128, currency: Currency) -> String {
     let sign = if amount < 0 { "-" } else { "" };
     format!("{sign}{}", Money::new(amount.unsigned_abs()).display(currency.decimals()))

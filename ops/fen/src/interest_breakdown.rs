@@ -1,4 +1,4 @@
-//! How interest was reckoned, for people and machines: `fen deposit interest`, and `fen interest --reckoned`.
+//! Shows how interest was calculated, as text or JSON: `fen deposit interest` and `fen interest --reckoned`.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -77,11 +77,12 @@ impl InterestArguments {
         Ok(Exit::Done)
     }
 
-    /// The postings for the days that are asked for; else the last one, and what was earned since.
+    /// Returns the postings for the requested dates. Without dates, returns the last posting and the interest
+    /// accrued since.
     fn selected_postings<'p>(&self, report: &'p InterestReport) -> &'p [InterestPosting] {
         let postings = &report.postings;
         if self.from.is_none() && self.to.is_none() {
-            // Those of a certificate are known up to the day that it matures.
+            // A certificate's postings are known in advance up to its maturity date.
             let has_started =
                 |posting: &InterestPosting| report.today.is_none_or(|today| posting.calculation.from < today);
             let end = postings.partition_point(has_started).max(1).min(postings.len());
@@ -94,7 +95,7 @@ impl InterestArguments {
     }
 }
 
-/// What became of a period's interest.
+/// Describes the status of a period's interest.
 fn describe_posting(posting: &InterestPosting, report: &InterestReport) -> String {
     let InterestBreakdown { from, to, on, interest, .. } = posting.calculation;
     let money = |minor| print::money(report.currency.number(), minor);
@@ -116,29 +117,29 @@ fn describe_posting(posting: &InterestPosting, report: &InterestReport) -> Strin
     translate!("{} to {}: {}", from, last, status)
 }
 
-/// Minor units in major ones, with their sign.
+/// Formats signed minor units as major units.
 pub(crate) fn format_major(minor: i128, currency: Currency) -> String {
     let sign = if minor < 0 { "-" } else { "" };
     format!("{sign}{}", Money::new(minor.unsigned_abs()).display(currency.decimals()))
 }
 
-/// Decimals of a minor unit that are told of what a line bore.
+/// Number of decimals below the minor unit that are shown for a line's interest.
 const EXTRA_DECIMALS: u8 = 4;
 
-/// Millionths of a minor unit in major ones, with four decimals more than the currency has.
+/// Formats millionths of a minor unit as major units, with four more decimals than the currency has.
 fn format_precise(millionths: i128, currency: Currency) -> String {
     let sign = if millionths < 0 { "-" } else { "" };
     let rounded = (millionths.unsigned_abs() + 50) / 100;
     format!("{sign}{}", Money::new(rounded).display(currency.decimals() + EXTRA_DECIMALS))
 }
 
-/// A line's balance, to the minor unit.
+/// Returns a line's balance, rounded to the minor unit.
 fn balance(line: &BreakdownLine) -> i128 {
     let half = if line.amount < 0 { -MILLION / 2 } else { MILLION / 2 };
     (line.amount + half) / MILLION
 }
 
-/// A posting's lines for people.
+/// Formats a posting's lines as a table.
 pub(crate) fn table(calculation: &InterestBreakdown, currency: Currency) -> String {
     let columns = [
         Column::Text("first day"),
@@ -161,7 +162,7 @@ pub(crate) fn table(calculation: &InterestBreakdown, currency: Currency) -> Stri
     print::table(&columns, rows)
 }
 
-/// A posting for machines, money in major units.
+/// Converts a posting to JSON, with amounts in major units.
 pub(crate) fn as_json(calculation: &InterestBreakdown, currency: Currency) -> Value {
     let lines = calculation.lines.iter().map(|line| {
         json!({"from": line.from.to_string(), "to": line.to.to_string(), "days": line.days,
@@ -173,7 +174,7 @@ pub(crate) fn as_json(calculation: &InterestBreakdown, currency: Currency) -> Va
         "lines": lines.collect::<Vec<_>>()})
 }
 
-/// Why a deposit's interest cannot be told.
+/// Converts an error in reporting a deposit's interest to a command failure.
 pub(crate) fn failure(error: InterestError) -> Failure {
     match error {
         InterestError::Books(error) => Failure::from(error),

@@ -1,18 +1,19 @@
-//! Lines of any bytes, bounded: one that is too long is stepped over whole, so the next is read from its start.
+//! Reads lines of arbitrary bytes with a length limit. An overlong line is skipped entirely, so the next line
+//! is read from its start.
 
 use std::io::{self, BufRead};
 
-/// The longest line: a full batch of transfers with every field written out and much white space is half of it.
+/// Maximum line length. A full batch of transfers with every field and generous whitespace takes half of it.
 pub(crate) const LINE_SIZE_MAX: usize = 16 << 20;
 
-/// What reading a line gave.
+/// The result of reading a line.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum LineRead {
-    /// The buffer holds it, without its line feed.
+    /// The buffer holds the line, without its line feed.
     Read,
-    /// It was longer than the limit; the buffer holds nothing.
+    /// The line exceeded the limit, and the buffer is empty.
     TooLong,
-    /// There is none left.
+    /// The end of the input.
     End,
 }
 

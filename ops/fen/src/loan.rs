@@ -1,4 +1,5 @@
-//! `fen loan`: one loan as of the business date, with its instalments; and what a clerk does to it.
+//! `fen loan`: shows one loan as of the business date with its instalments, and provides the operations that
+//! staff perform on it.
 
 mod operations;
 mod change;
@@ -150,7 +151,8 @@ fn format_loan(loan: &LoanResponse, ledger: u32) -> String {
     head + &state + &print::table(&columns, sums) + "\n" + &format_instalments(loan, money)
 }
 
-/// The loan's sums: those owed today add up to what settles it, less what was paid too much.
+/// Returns the loan's labelled amounts. Those owed today, less any overpayment, add up to the settlement
+/// amount.
 fn amounts(loan: &LoanResponse) -> Vec<(&'static str, Minor)> {
     let owed = loan.owed_today.as_ref().unwrap_or(&loan.balances);
     let line = loan.line.map(|line| ("line", line));
@@ -180,14 +182,15 @@ fn amounts(loan: &LoanResponse) -> Vec<(&'static str, Minor)> {
     amounts
 }
 
-/// The loan's rate, and what it costs with all fees; nothing where the loan does not tell its rate.
+/// Formats the loan's rate and its cost including all fees, or returns `None` if the loan does not report its
+/// rate.
 pub(crate) fn format_price(loan: &LoanResponse) -> Option<String> {
     let (rate, per) = (loan.rate.as_ref()?, loan.rate_per.as_ref()?);
     let cost = loan.annual_cost.as_ref().map(|cost| translate!("; annualised cost {} %", cost));
     Some(translate!("{} % a {}", rate, translate(per)) + &cost.unwrap_or_default())
 }
 
-/// How it stands; of a loan that was given up, since when.
+/// Formats the loan's status, including the write-off date if it was written off.
 fn format_status(loan: &LoanResponse) -> String {
     let accrual = if loan.non_accrual { translate(", non-accrual") } else { "" };
     let is_written_off = ["written_off", "charged_off"].contains(&loan.state.as_str());
@@ -213,8 +216,8 @@ fn format_status(loan: &LoanResponse) -> String {
 }
 
 fn format_instalments(loan: &LoanResponse, money: impl Fn(Minor) -> String) -> String {
-    // What is due, less the sums behind it, is outstanding; early and late payments are parts of what was paid. Columns
-    // of the rarer sums are printed where one of them is not nothing.
+    // The outstanding amount is the amount due less the columns that follow it. Early and late payments are
+    // included in the amount paid. Less common columns are printed only if they contain a nonzero value.
     let all: [(&'static str, bool, InstalmentAmount); 11] = [
         ("principal", true, |row| row.due.principal),
         ("interest", true, |row| row.due.interest),
@@ -243,5 +246,5 @@ fn format_instalments(loan: &LoanResponse, money: impl Fn(Minor) -> String) -> S
     print::table(&columns, rows)
 }
 
-/// A sum of an instalment.
+/// Extracts one amount from an instalment.
 type InstalmentAmount = fn(&InstalmentView) -> Minor;

@@ -1,7 +1,8 @@
-//! What a command logs, to standard error; and where a node sends its traces.
+//! Logging to standard error, and export of a node's traces.
 //!
-//! Traces are spans of the node's calls (`fen_cluster::traces`), sent to a collector by OTLP over gRPC. They are in builds with the
-//! feature `traces`, as packages are; everything beyond the address is set by `OpenTelemetry`'s own variables (`OTEL_TRACES_SAMPLER`, ...).
+//! Traces are spans of the node's calls (`fen_cluster::traces`), sent to a collector by OTLP over gRPC. They
+//! require the `traces` feature, which packaged builds enable. All settings other than the address come from
+//! the standard `OpenTelemetry` variables (`OTEL_TRACES_SAMPLER`, ...).
 
 use crate::exit::Failure;
 use clap::ValueEnum;
@@ -33,7 +34,7 @@ impl Level {
     }
 }
 
-/// What books that a command opens by itself have to tell while they are used: a full disk, a damaged index.
+/// Logs the warnings of a ledger that a command opens directly, such as a full disk or a corrupt index.
 pub(crate) fn init_ledger_warnings() {
     let targets =
         Targets::new().with_targets([("fen_ledger", LevelFilter::WARN), ("fen_store", LevelFilter::WARN)]);
@@ -42,24 +43,27 @@ pub(crate) fn init_ledger_warnings() {
     tracing_subscriber::registry().with(fmt_layer.with_filter(targets)).init();
 }
 
-/// Sends what is left when it is dropped.
+/// A guard that flushes the remaining traces when dropped.
 pub(crate) struct TraceGuard {
     #[cfg(feature = "traces")]
     _sender: Option<sent::Sender>,
 }
 
-/// Whether this node stops in order: then the replication library's parts find one another gone, and call that an error.
+/// Whether the node is shutting down gracefully. The Raft library's tasks then see each other exit and log
+/// that as errors.
 static IS_STOPPING: AtomicBool = AtomicBool::new(false);
 
-/// From now on only Fen's own words are logged.
+/// Suppresses the Raft library's log output from now on.
 pub(crate) fn mark_stopping() {
     IS_STOPPING.store(true, Ordering::Relaxed);
 }
 
-/// Fen's own words from a level on, from the replication library only what is wrong; and a node's traces, if they have an address.
+/// Initialises logging: Fen's messages from the given level and only errors from the Raft library. Also
+/// exports a node's traces if an address is given.
 pub(crate) fn init(level: Level, json: bool, traces: Option<&str>, node: u64) -> Result<TraceGuard, Failure> {
     let raft_level = if matches!(level, Level::Trace) { LevelFilter::TRACE } else { LevelFilter::ERROR };
-    // With a hint that limits nothing: without one, lines of every level would be asked about, also where nobody wants them.
+    // The level hint limits nothing, but without one the filter would be called for events of every level,
+    // even disabled ones.
     let unless_stopping = dynamic_filter_fn(|metadata, _spans| {
         !(IS_STOPPING.load(Ordering::Relaxed) && metadata.target().starts_with("openraft"))
     })
@@ -108,19 +112,19 @@ mod sent {
     use tracing_subscriber::Layer as _;
     use tracing_subscriber::filter::{LevelFilter, Targets};
 
-    /// How long a node that stops waits for its last traces to go.
+    /// How long a stopping node waits for its last traces to be exported.
     const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
     pub(super) struct Sender(SdkTracerProvider);
 
     impl Drop for Sender {
         fn drop(&mut self) {
-            // A collector that is away keeps no node from stopping.
+            // An unreachable collector must not block shutdown.
             let _flushed = self.0.shutdown_with_timeout(FLUSH_TIMEOUT);
         }
     }
 
-    /// Says once a minute that the collector takes nothing: the library says nothing at all.
+    /// An exporter that logs export failures once a minute, because the library does not report them.
     #[derive(Debug)]
     struct ReportingExporter {
         exporter: opentelemetry_otlp::SpanExporter,
@@ -156,7 +160,7 @@ mod sent {
         }
     }
 
-    /// Has to be called within a runtime, in which the connection lives.
+    /// Creates the trace export layer. Must be called within a runtime, which drives the connection.
     pub(super) fn layer_for(address: Option<&str>, node: u64) -> Result<(SpanLayer, TraceGuard), Failure> {
         let Some(address) = address else { return Ok((None, TraceGuard { _sender: None })) };
         if !address.starts_with("http://") {

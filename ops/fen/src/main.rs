@@ -1,11 +1,13 @@
-//! `fen`, the one binary.
+//! The `fen` binary.
 //!
-//! Each command is a module with its arguments and a `run`; what they share is how they end ([`exit`]), how they print ([`mod@print`]) and how they show progress ([`progress`]).
+//! Each command is a module with its arguments and a `run` function. The commands share exit handling
+//! ([`exit`]), output formatting ([`mod@print`]) and progress display ([`progress`]).
 //!
-//! **Invariants.** The exit code says how it went: 0 done, 1 refused or found wrong, 2 called wrongly, 3 cannot
-//! reach or open. Answers go to standard output, everything else to standard error. Who reads no further has seen enough: that is 0.
+//! **Invariants.** The exit code reports the outcome: 0 success, 1 rejected or a problem found, 2 usage
+//! error, 3 cannot connect or open. Results go to standard output and everything else to standard error. If
+//! the reader closes the output, the exit code is 0.
 
-/// As the standard library's, but a closed standard error is no panic: its reader has read enough.
+/// Like the standard library's macro, but does not panic if standard error is closed.
 macro_rules! eprint {
     ($($words:tt)*) => {
         $crate::exit::print_stderr(format_args!($($words)*))
@@ -19,7 +21,7 @@ macro_rules! eprintln {
     };
 }
 
-/// A text for people in their language, with its parts in place of each `{}`: see [`words`].
+/// Translates a message into the user's language and substitutes the arguments for each `{}`; see [`i18n`].
 macro_rules! translate {
     ($english:literal $(, $part:expr)* $(,)?) => {
         $crate::i18n::fill(
@@ -90,7 +92,8 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::LazyLock;
 
-/// What this program is, down to the books that it writes: the first thing to say when asking for help.
+/// The version string, including the data format that this binary writes. It is the first thing to include in
+/// a support request.
 static VERSION: LazyLock<String> = LazyLock::new(|| {
     format!(
         "{} (commit {}, {} build, data format {}, rules {})",
@@ -102,7 +105,7 @@ static VERSION: LazyLock<String> = LazyLock::new(|| {
     )
 });
 
-/// Where options that every command has stand in its help: behind its own.
+/// The display order of global options, which puts them after each command's own options.
 const GLOBAL_OPTIONS_ORDER: usize = 900;
 
 /// A core-banking ledger: double entry that cannot lose a posting.
@@ -183,7 +186,7 @@ fn main() -> ExitCode {
     }
     fen_loadgen::set_build_info(env!("FEN_COMMIT"), env!("FEN_PROFILE"));
     if writes_private_files(&fen.command) {
-        // Books, backups and payment files are nobody else's to read.
+        // Ledgers, backups and payment files must not be readable by other users.
         rustix::process::umask(rustix::fs::Mode::from_raw_mode(0o077));
     }
     connect::set_token_file(fen.token.clone());
@@ -201,13 +204,13 @@ fn main() -> ExitCode {
     }
 }
 
-/// The books that this command was given, as arguments for the next one.
+/// Returns the ledger arguments of this invocation, for use in suggested commands.
 fn ledger_arguments() -> String {
     let option = |name: &&str| Some(format!(" {name} {}", print::shell_quote(&arguments(name)?)));
     ["--data", "--endpoint", "--certificates"].iter().filter_map(option).collect()
 }
 
-/// The value of an option, whichever command it belongs to.
+/// Returns the value of a command-line option, whichever command it belongs to.
 fn arguments(name: &str) -> Option<String> {
     let arguments: Vec<String> = std::env::args_os().filter_map(|argument| argument.into_string().ok()).collect();
     let index = arguments.iter().position(|argument| argument.split('=').next() == Some(name))?;
@@ -215,7 +218,7 @@ fn arguments(name: &str) -> Option<String> {
     value.or_else(|| arguments.get(index + 1).cloned())
 }
 
-/// Whether a command writes what only its user may read.
+/// Returns whether a command writes files that only its user may read.
 fn writes_private_files(command: &Command) -> bool {
     matches!(
         command,

@@ -1,4 +1,5 @@
-//! `fen completions` and `fen manual`: what shells and `man` know of `fen`, made from its own arguments.
+//! `fen completions` and `fen manual`: shell completions and man pages, generated from the argument
+//! definitions.
 
 use crate::Fen;
 use crate::exit::{Exit, Failure, print_stdout};

@@ -1,6 +1,7 @@
-//! `fen model`: scorecards and boosted trees as files; what they ask for, and what they say of rows of features.
+//! `fen model`: scorecard and boosted-tree model files. Shows the features that they need and scores rows of
+//! features.
 //!
-//! Tested by `ops/fen/tests/decisions.rs`.
+//! Tested in `ops/fen/tests/decisions.rs`.
 
 mod features;
 mod score;
@@ -58,12 +59,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-/// A model's file, opened.
+/// Opens a model file.
 fn open(path: &Path) -> Result<Model, Failure> {
     open_model(path).map_err(|error| file_failure(path, &error))
 }
 
-/// What is wrong with a file of a model or a policy. One that is not there cannot be opened; all else is refused.
+/// Converts an error in a model or policy file to a command failure: unreachable if the file cannot be
+/// opened, otherwise rejected.
 pub(crate) fn file_failure(path: &Path, error: &FileError) -> Failure {
     let message = format!("{}: {error}", path.display());
     if std::fs::File::open(path).is_err() { Failure::unreachable(message) } else { Failure::rejected(message) }
@@ -102,7 +104,7 @@ fn kind(feature: &Feature) -> &'static str {
     }
 }
 
-/// The most features that are listed to people.
+/// Maximum number of features listed in text output.
 const LISTED_MAX: usize = 50;
 
 fn to_text(model: &Model, saved_path: Option<&Path>) -> String {

@@ -1,4 +1,5 @@
-//! What plain commands share: an order made of what people type, sent as `fen exec` sends it, and its outcome in words.
+//! Helpers for the simple commands: build a ledger command from user input, send it as `fen exec` does, and
+//! print its outcome.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -12,7 +13,7 @@ pub(crate) use fen_workflows::order::{CommandOutcome, new_id};
 use serde::Serialize;
 use serde_json::{Value, json};
 
-/// What to do about the refusals that people meet most.
+/// Remedies for the most common rejection statuses.
 pub(crate) const HELP: &[(&str, &str)] = &[
     ("periods_outside_product", "`fen product show` lists how many instalments the product allows"),
     (
@@ -147,12 +148,12 @@ pub(crate) const HELP: &[(&str, &str)] = &[
     ),
 ];
 
-/// Sends an order and gives its first result, if it was taken.
+/// Sends a command and returns its first result, or a failure if it was rejected.
 pub(crate) fn send(connection: &dyn Connection, command: &Value) -> Result<CommandOutcome, Failure> {
     execute(connection, command).and_then(require_success)
 }
 
-/// An outcome that says it was done; else why not, and what helps.
+/// Returns a successful outcome unchanged, and converts a rejection to a failure with a remedy.
 pub(crate) fn require_success(outcome: CommandOutcome) -> Result<CommandOutcome, Failure> {
     if outcome.is_done() {
         return Ok(outcome);
@@ -167,18 +168,18 @@ pub(crate) fn require_success(outcome: CommandOutcome) -> Result<CommandOutcome,
     })
 }
 
-/// Sends an order and gives its first result, whatever it is.
+/// Sends a command and returns its first result, whether or not it succeeded.
 pub(crate) fn execute(connection: &dyn Connection, command: &Value) -> Result<CommandOutcome, Failure> {
     Ok(fen_workflows::order::execute(connection, command)?)
 }
 
-/// An answer for machines, as a line.
+/// Serializes a value as one line of JSON.
 pub(crate) fn to_json_line(value: &impl Serialize) -> Result<String, Failure> {
     let text = serde_json::to_string(value);
     text.map(|text| text + "\n").map_err(|error| Failure::unreachable(error.to_string()))
 }
 
-/// Says what was done: in words, or the ids and the result for machines.
+/// Prints an outcome: the message, or the ids and result as JSON.
 pub(crate) fn print_outcome(
     outcome: &CommandOutcome,
     ids: &[(&str, u128)],
@@ -202,12 +203,12 @@ pub(crate) fn print_outcome(
     Ok(Exit::Done)
 }
 
-/// The next step as a command that can be pasted.
+/// Formats the next step as a command that can be pasted.
 pub(crate) fn next_step(purpose: &str, command: &str, books: &LedgerArguments) -> String {
     translate!("  {}: fen {}{}", translate(purpose), command, books.arguments())
 }
 
-/// An account that must be there.
+/// Looks up an account that must exist.
 pub(crate) fn account(connection: &dyn Connection, id: u128) -> Result<Account, Failure> {
     connection.account(AccountId::new(id))?.ok_or_else(|| {
         Failure::rejected(translate!("there is no account {}", print::id(id)))
@@ -215,7 +216,7 @@ pub(crate) fn account(connection: &dyn Connection, id: u128) -> Result<Account, 
     })
 }
 
-/// An amount in major units, `1234.50`, of a ledger's currency; in minor units.
+/// Parses an amount in major units of a ledger's currency, such as `1234.50`, and returns it in minor units.
 pub(crate) fn amount(text: &str, ledger: u32) -> Result<u128, Failure> {
     formatting::amount(text, ledger).ok_or_else(|| {
         let example = formatting::example(ledger);
@@ -224,12 +225,12 @@ pub(crate) fn amount(text: &str, ledger: u32) -> Result<u128, Failure> {
     })
 }
 
-/// Money of a ledger with its currency, `1,234.50 CNY`.
+/// Formats an amount with its currency, such as `1,234.50 CNY`.
 pub(crate) fn money(ledger: u32, minor: u128) -> String {
     format!("{} {}", print::unsigned_money(ledger, minor), print::currency(ledger))
 }
 
-/// A [short id](number_of) for an account or a loan. One that is taken is passed by.
+/// Generates an unused [short id](number_of) for an account or a loan.
 pub(crate) fn new_number(mut is_taken: impl FnMut(u128) -> Result<bool, Failure>) -> Result<u128, Failure> {
     loop {
         let number = short_number(new_id());

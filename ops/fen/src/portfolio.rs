@@ -1,4 +1,5 @@
-//! `fen portfolio`: the loan book by class, stage, age and vintage, and the models that decide about loans.
+//! `fen portfolio`: the loan portfolio by class, stage, age and vintage, and the scoring models behind credit
+//! decisions.
 
 mod models;
 
@@ -71,12 +72,12 @@ fn to_text(portfolio: &Portfolio) -> String {
     translate!("as of {}\n\n", as_of) + &parts.join("\n")
 }
 
-/// Whether anybody ever had a loan of it, or may have one.
+/// Returns whether a product has ever had a loan or an approval.
 fn is_used(product: &ProductPortfolio) -> bool {
     product.approved + product.closed + product.open.loans > 0 || !product.vintages.is_empty()
 }
 
-/// A share in per cent.
+/// Formats a share as a percentage.
 fn ratio(part: Money, total: Money) -> String {
     formatting::ratio(part.get(), total.get())
 }

@@ -1,4 +1,5 @@
-//! How `fen` prints for people: tables that line up, money with its currency, counts with their thousands.
+//! Human-readable output for `fen`: aligned tables, amounts with their currency, and counts with thousands
+//! separators.
 
 use crate::i18n::translate;
 use comfy_table::{Cell, CellAlignment, ContentArrangement, Table, presets};
@@ -9,9 +10,9 @@ pub(crate) use fen_workflows::formatting::{balance, id};
 /// A column of a table.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Column {
-    /// Texts, to the left.
+    /// A left-aligned text column.
     Text(&'static str),
-    /// Figures, to the right.
+    /// A right-aligned numeric column.
     Number(&'static str),
 }
 
@@ -23,7 +24,7 @@ impl Column {
     }
 }
 
-/// A table under its heads (none, if all are empty), indented by two blanks.
+/// Renders a table indented by two spaces. The header is omitted if all column names are empty.
 pub(crate) fn table(columns: &[Column], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_preset(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
@@ -56,14 +57,14 @@ fn cell(text: String, column: Column) -> Cell {
     }
 }
 
-/// A control account by what it is for, any other by its id.
+/// Returns the role of a control account, or the id of any other account.
 pub(crate) fn account_name(id: AccountId) -> String {
     let role = fen_ledger::control_role(id).or(fen_ledger::deposit_role(id));
     let role = role.map(|role| translate(role).to_owned());
     role.or_else(|| internal_account_name(id)).unwrap_or_else(|| self::id(id.get()))
 }
 
-/// An account that the general ledger keeps for itself: some of their names end with a currency.
+/// Returns the name of an internal general ledger account. Some of these names end with a currency.
 pub(crate) fn internal_account_name(id: AccountId) -> Option<String> {
     let name = fen_accounting::internal::name(id)?;
     Some(match name.rsplit_once(' ') {
@@ -72,7 +73,7 @@ pub(crate) fn internal_account_name(id: AccountId) -> Option<String> {
     })
 }
 
-/// A text as a shell takes it for one word.
+/// Quotes a text so that a shell treats it as a single word.
 pub(crate) fn shell_quote(text: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:,@%+=".contains(&byte);
     if !text.is_empty() && text.bytes().all(is_plain) {

@@ -1,6 +1,7 @@
-//! `fen product`: loan products written as TOML, checked, and put into the books.
+//! `fen product`: validates loan products written in TOML and stores them in the ledger.
 //!
-//! A file holds what `put_product` of `fen exec` takes, and goes the same way; so it means the same.
+//! A file has the same fields as `put_product` in `fen exec` and takes the same code path, so the semantics
+//! are identical.
 
 mod show;
 
@@ -78,7 +79,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     rejected.map_or(Ok(Exit::Done), Err)
 }
 
-/// What is likely meant otherwise than it is taken.
+/// Returns a warning for terms that are probably not interpreted as intended.
 fn warning(product: &Value) -> Option<&'static str> {
     let has = |name: &str| !product[name].is_null();
     let lacks_rate_period = (has("rate_min") || has("rate_max")) && !has("rate_per");
@@ -88,7 +89,7 @@ fn warning(product: &Value) -> Option<&'static str> {
     )
 }
 
-/// What holds because the file does not state it, and what each loan states.
+/// Lists the terms that the file omits: those that take their default, and those that each loan must specify.
 fn describe_omitted_terms(fields: &Value) -> String {
     let Some(product) = parse_product(fields) else { return String::new() };
     let omitted = terms(&product).into_iter().filter(|term| fields[term.name].is_null());
@@ -106,7 +107,7 @@ fn describe_omitted_terms(fields: &Value) -> String {
         + &line("left to each loan", &per_loan, show::describe_per_loan_term)
 }
 
-/// A product file; its dates may stand with or without quotes.
+/// Reads a product file. Its dates may be quoted or unquoted.
 pub(crate) fn read(file: &Path) -> Result<Value, Failure> {
     let name = file.display();
     let text = fen_tabular::read_document_file(file)
@@ -115,7 +116,7 @@ pub(crate) fn read(file: &Path) -> Result<Value, Failure> {
     product.map(dates_as_text).map_err(|error| Failure::rejected(format!("{name}: {error}")))
 }
 
-/// A date of TOML without quotes is read as an object with this one field.
+/// An unquoted TOML date is deserialized as an object with this single field.
 const TOML_DATE: &str = "$__toml_private_datetime";
 
 fn dates_as_text(value: Value) -> Value {
@@ -129,7 +130,7 @@ fn dates_as_text(value: Value) -> Value {
     }
 }
 
-/// The outcome for a file: in force, or why not.
+/// Returns the status for a file, or the reason why it was rejected.
 fn status(file: &Path, reply: &str) -> Result<ProductStatus, Failure> {
     let name = file.display();
     let reply: Value = serde_json::from_str(reply).map_err(|error| {

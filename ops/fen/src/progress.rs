@@ -1,15 +1,15 @@
-//! A progress bar on long work; on standard error, and only where that is a terminal.
+//! Progress bars for long operations. They are drawn on standard error, and only if that is a terminal.
 
 use crate::i18n::translate;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::io::Read;
 
-/// A bar over bytes that are read.
+/// Creates a progress bar for bytes read.
 pub(crate) fn bytes(label: &'static str, total: u64) -> ProgressBar {
     bar(label, total, "{msg:>10} {wide_bar} {bytes}/{total_bytes}  {eta}")
 }
 
-/// A bar over things that are counted.
+/// Creates a progress bar for a count of items.
 pub(crate) fn items(label: &'static str, total: u64) -> ProgressBar {
     bar(label, total, "{msg:>10} {wide_bar} {human_pos}/{human_len}  {per_sec}  {eta}")
 }
@@ -19,7 +19,7 @@ fn bar(label: &'static str, total: u64, template: &str) -> ProgressBar {
     ProgressBar::new(total).with_style(style).with_message(translate(label))
 }
 
-/// Moves a bar on as a reader is read, and shows each piece to `watch`.
+/// A reader that advances a progress bar and passes each chunk to `on_chunk`.
 pub(crate) struct ProgressReader<R, W> {
     reader: R,
     bar: ProgressBar,
@@ -27,7 +27,7 @@ pub(crate) struct ProgressReader<R, W> {
 }
 
 impl<R, W> ProgressReader<R, W> {
-    /// Reads through to `reader`.
+    /// Wraps `reader`.
     pub(crate) fn new(reader: R, bar: ProgressBar, on_chunk: W) -> Self {
         Self { reader, bar, on_chunk }
     }

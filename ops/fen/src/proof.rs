@@ -1,10 +1,11 @@
-//! `fen proof`: signed digests of a ledger's history, and proofs that others check alone.
+//! `fen proof`: signed digests of a ledger's history, and proofs that third parties can verify independently.
 //!
-//! `make` and `digest` need the data directory, or a running cluster; `check` needs a file and a public key, nothing else. What the files
-//! look like, byte by byte, is in `ledger/storage/proof/FORMAT.md`.
+//! `make` and `digest` need the data directory or a running cluster. `check` needs only a file and a public
+//! key. The file formats are specified in `ledger/storage/proof/FORMAT.md`.
 //!
-//! **Invariants.** The signing key is a file of the operator's own and is never copied into the data directory. A
-//! digest that was signed is also kept there, under `digests`: `fen verify` holds the books against every one.
+//! **Invariants.** The signing key is a file managed by the operator and is never copied into the data
+//! directory. Every signed digest is also stored there, under `digests`, and `fen verify` checks the ledger
+//! against each one.
 
 mod check;
 mod digest;
@@ -53,10 +54,10 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-/// Files of proofs are small; what is larger is none. The longest tell who asked, with all records in between.
+/// Maximum size of a proof file. The largest proofs identify a caller and include all intervening records.
 const FILE_BYTES_MAX: u64 = 8 << 20;
 
-/// A file of a proof, a digest or a key.
+/// Reads a proof, digest or key file.
 fn read(path: &Path) -> Result<String, Failure> {
     let failure = |cause: &dyn std::fmt::Display| Failure::unreachable(format!("{}: {cause}", path.display()));
     let size = std::fs::metadata(path).map_err(|error| failure(&error))?.len();
@@ -71,7 +72,7 @@ fn read(path: &Path) -> Result<String, Failure> {
     })
 }
 
-/// Writes an answer to the file that was named, or to standard output.
+/// Writes output to the given file, or to standard output.
 fn write(out: Option<&PathBuf>, text: &str) -> Result<(), Failure> {
     match out {
         None => crate::exit::print_stdout(text),
@@ -80,7 +81,7 @@ fn write(out: Option<&PathBuf>, text: &str) -> Result<(), Failure> {
     }
 }
 
-/// What a machine is told: one object, one line.
+/// Prints a JSON object on one line.
 fn print_json(object: &serde_json::Value) -> Result<(), Failure> {
     crate::exit::print_stdout(&format!("{object}\n"))
 }

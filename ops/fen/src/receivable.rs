@@ -1,4 +1,5 @@
-//! `fen receivable`: what a buyer owes its suppliers, confirmed, passed on, sold, and paid on the due day.
+//! `fen receivable`: confirms, assigns and sells what a buyer owes its suppliers, which is paid on the due
+//! date.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -186,7 +187,7 @@ fn require_receivable(connection: &dyn Connection, receivable: u128) -> Result<R
     })
 }
 
-/// An order's fields that passing on and selling share.
+/// Builds the event fields that assignment and sale have in common.
 fn event(part: &ReceivablePart, id: u128, amount: u128) -> Value {
     json!({
         "id": id.to_string(), "receivable_id": part.receivable.to_string(), "from_account_id": part.from.to_string(),
@@ -236,7 +237,7 @@ fn sell(options: &Sell, json: bool) -> Result<Exit, Failure> {
     print_outcome(&outcome, &[("id", id), ("price", price)], &message, json)
 }
 
-/// How many days a claim has to run from the business date.
+/// Returns the number of days from the business date to a receivable's due date.
 fn days_left(connection: &dyn Connection, document: &ReceivableResponse) -> Result<u128, Failure> {
     let today = connection.day_end_status()?.business_date;
     let today = today.and_then(|date| Day::from_number(date.get())).ok_or_else(|| {
@@ -247,7 +248,8 @@ fn days_left(connection: &dyn Connection, document: &ReceivableResponse) -> Resu
     Ok(u128::try_from(today.days_until(due)).unwrap_or(0))
 }
 
-/// What is left of an amount after a discount for so many days, rounded half up to the minor unit.
+/// Returns an amount less its discount for the given number of days. The discount is rounded half up to the
+/// minor unit.
 fn discounted(amount: u128, rate: Percent, days: u128) -> Result<u128, Failure> {
     let denominator = u128::from(rate.denominator()) * 100 * 360;
     let discount = amount
@@ -260,7 +262,7 @@ fn discounted(amount: u128, rate: Percent, days: u128) -> Result<u128, Failure> 
     })
 }
 
-/// An id of an answer, as people read it.
+/// Formats an id from a response for display.
 fn display_id(id: &str) -> String {
     id.parse().map_or_else(|_| id.to_owned(), print::id)
 }
@@ -329,7 +331,7 @@ fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exi
     Ok(Exit::Done)
 }
 
-/// How a receivable stands, in words.
+/// Describes a receivable's payment status.
 fn describe_status(document: &ReceivableResponse) -> String {
     let outstanding = print::unsigned_money(document.ledger, document.outstanding.0);
     match (document.outstanding.0, u64::from(document.days_past_due)) {

@@ -1,4 +1,5 @@
-//! `fen relay`: hands over to the program `fen-relay`, which is built and installed apart, so that who needs no events pays nothing for them.
+//! `fen relay`: executes the `fen-relay` program. It is built and installed separately, so that users who
+//! need no events incur no cost for them.
 
 #[allow(dead_code, reason = "`fen-relay` reads what they say; here they are for the help and the manual")]
 #[path = "../../relay/src/arguments.rs"]
@@ -15,7 +16,7 @@ use std::process::Command;
 
 const PROGRAM: &str = "fen-relay";
 
-/// Runs it in the place of this process, with the same arguments. What comes back is why it could not begin.
+/// Replaces this process with the relay, passing the same arguments. Returns only if it could not be started.
 pub(crate) fn run() -> Result<Exit, Failure> {
     let sibling = std::env::current_exe().map(|current_exe| current_exe.with_file_name(PROGRAM)).ok();
     let program = sibling.filter(|file| file.is_file()).unwrap_or_else(|| PathBuf::from(PROGRAM));

@@ -1,4 +1,5 @@
-//! `fen rule` and `fen hold`: what an account's money may be spent on, and what of it stays where it is.
+//! `fen rule` and `fen hold`: spending rules that restrict an account's payments, and holds that block its
+//! funds.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -142,12 +143,12 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-/// Ids as JSON has them, if there are any.
+/// Formats ids as JSON strings, or returns `None` if there are none.
 fn id_strings(ids: &[u128]) -> Option<Vec<String>> {
     (!ids.is_empty()).then(|| ids.iter().map(ToString::to_string).collect())
 }
 
-/// The fields that say something.
+/// Removes the null fields from a JSON object.
 fn without_nulls(mut fields: Value) -> Value {
     if let Some(fields) = fields.as_object_mut() {
         fields.retain(|_, value| !value.is_null());

@@ -1,6 +1,8 @@
-//! `fen schedule`: loan terms as JSON on standard input, the instalment schedule on standard output.
+//! `fen schedule`: reads loan terms as JSON from standard input and writes the instalment schedule to
+//! standard output.
 //!
-//! The arithmetic is `fen-terms`'; here is only its edge. The answer is one line of JSON, or with `--table` a table.
+//! `fen-terms` does the calculation; this module only handles input and output. The result is one line of
+//! JSON, or a table with `--table`.
 
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column};
@@ -14,7 +16,7 @@ use fen_workflows::loan::annual_cost;
 use std::fmt::Write as _;
 use std::io::Read as _;
 
-/// The largest input; a loan of 1,200 dates and 10,000 fees is a tenth of it.
+/// The maximum input size. A loan with 1,200 dates and 10,000 fees needs a tenth of it.
 const INPUT_SIZE_MAX: u64 = 4 << 20;
 
 /// Calculate a loan's instalment schedule from terms, read as JSON.
@@ -59,7 +61,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Terms from standard input, bounded.
+/// Reads the terms from standard input, up to the size limit.
 pub(crate) fn read_terms() -> Result<String, Failure> {
     let mut input = Vec::new();
     std::io::stdin()

@@ -1,4 +1,4 @@
-//! `fen search`: transfers and accounts by every field and range of it, combined.
+//! `fen search`: finds transfers and accounts by any combination of field values and ranges.
 //!
 //! Tested by `ops/fen/tests/search.rs`.
 
@@ -171,7 +171,7 @@ impl SearchPage {
         if self.newest { Direction::NewestFirst } else { Direction::OldestFirst }
     }
 
-    /// The days asked for.
+    /// Returns the requested date range.
     fn period(&self) -> Period {
         let date = |day: Day| BusinessDate::new(day.number());
         match (self.from, self.to) {

@@ -1,4 +1,4 @@
-//! `fen start`: one node of a cluster, until it is told to stop.
+//! `fen start`: runs one cluster node until it is stopped.
 
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::log::{self, Level};
@@ -79,7 +79,8 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     })
 }
 
-/// Folders of the first release were readable by everybody; what rights one has now is its owner's decision.
+/// Warns if the data directory is world-accessible. The first release created it that way, and changing its
+/// permissions is left to the owner.
 fn warn_if_world_accessible(data: &Path) {
     use std::os::unix::fs::PermissionsExt as _;
     let is_world_accessible = std::fs::metadata(data).is_ok_and(|metadata| metadata.permissions().mode() & 0o007 != 0);
@@ -90,7 +91,8 @@ fn warn_if_world_accessible(data: &Path) {
 
 async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Result<Exit, Failure> {
     let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("signals: {error}")));
-    // Unheard, it would end a node that is still reading its books.
+    // Install this handler first: an unhandled SIGHUP would terminate a node that is still loading its
+    // ledger.
     let mut hangups = listen(SignalKind::hangup())?;
     warn_if_world_accessible(&config.data);
     let node_label = format!("node {} of cluster {}", config.node, config.cluster);
@@ -98,7 +100,7 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
     let node = Node::start(config).await.map_err(|error| {
         let failure = Failure::unreachable(error.to_string());
         if matches!(error, NodeError::StaleDisk(_)) {
-            // It says itself what to do.
+            // The error message already includes the remedy.
             failure
         } else {
             failure.help("is another node running on this folder or these addresses?")
@@ -148,7 +150,7 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
     Ok(Exit::Done)
 }
 
-/// Reads the configuration again. One that cannot be used changes nothing.
+/// Reloads the configuration. An invalid configuration changes nothing.
 fn reload(node: &Node, file: &Path) {
     match Config::read(file) {
         Ok(config) => {
@@ -166,7 +168,8 @@ fn reload(node: &Node, file: &Path) {
     }
 }
 
-/// The same process goes on with the program that is installed now, and the same arguments; comes back only with a fault.
+/// Re-executes the currently installed binary in this process with the same arguments. Returns only on
+/// failure.
 fn exec_installed_binary() -> Failure {
     use std::os::unix::process::CommandExt as _;
     let restart_failure = |error: std::io::Error| Failure::unreachable(format!("the node cannot start again: {error}"));
@@ -174,7 +177,7 @@ fn exec_installed_binary() -> Failure {
         Ok(program) => program,
         Err(error) => return restart_failure(error),
     };
-    // So Linux names a program whose file was replaced.
+    // Linux appends this suffix to the path of an executable whose file was replaced.
     let name = program.to_string_lossy();
     let installed = name.strip_suffix(" (deleted)").unwrap_or(&name);
     let mut arguments = std::env::args_os();
@@ -186,7 +189,7 @@ fn exec_installed_binary() -> Failure {
 }
 
 async fn stdin_closed() {
-    // A thread of its own: nothing else may wait for a read that may never come back.
+    // Use a dedicated thread, so that nothing else blocks on a read that may never return.
     let (sender, closed) = tokio::sync::oneshot::channel::<()>();
     std::thread::spawn(move || {
         let _read = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());

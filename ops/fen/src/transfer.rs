@@ -1,6 +1,6 @@
-//! `fen pay`, `reserve`, `post`, `void` and `reverse`: payments between accounts, as a clerk makes them.
+//! `fen pay`, `reserve`, `post`, `void` and `reverse`: manual payments between accounts.
 //!
-//! Tested by `ops/fen/tests/clerk.rs`.
+//! Tested by `ops/fen/tests/teller.rs`.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
@@ -147,7 +147,7 @@ pub(crate) fn reserve(arguments: &Reserve, json: bool) -> Result<Exit, Failure> 
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
 
-/// Sends the order that is made of a payment; gives the payment's id and its sum in words.
+/// Submits the transfer built from a payment. Returns the payment's id, its formatted amount and the outcome.
 fn transfer(
     connection: &dyn Connection,
     payment: &Payment,
@@ -173,7 +173,7 @@ fn transfer(
     Ok((id, money(ledger, minor), outcome))
 }
 
-/// The reservation of an id.
+/// Looks up a reservation by id.
 fn reservation(connection: &dyn Connection, id: u128) -> Result<Transfer, Failure> {
     let found = connection.transfer(TransferId::new(id))?;
     found.filter(|transfer| transfer.flags.contains(TransferFlags::PENDING)).ok_or_else(|| {
@@ -182,7 +182,8 @@ fn reservation(connection: &dyn Connection, id: u128) -> Result<Transfer, Failur
     })
 }
 
-/// What the reversal of an event is answered that no loan has: it names no loan then.
+/// The status returned for reversing an event that belongs to no loan, because the reversal then has no loan
+/// id.
 const UNKNOWN_EVENT: &str = "id_must_not_be_zero";
 
 /// Runs `fen post`.

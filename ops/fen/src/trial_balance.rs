@@ -1,4 +1,4 @@
-//! `fen trial-balance`: the sums of all accounts, kind by kind, and that debits equal credits.
+//! `fen trial-balance`: prints the totals of all accounts by kind, and checks that debits equal credits.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -35,7 +35,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let as_of = arguments.as_of.map(|day| BusinessDate::new(day.number()));
     let connection = arguments.books.open()?;
     let business_date = connection.day_end_status()?.business_date;
-    // Before their first business date, books count days as the calendar does in Greenwich.
+    // Until the ledger has a business date, it uses the UTC calendar date.
     let today = business_date.unwrap_or_else(|| BusinessDate::new(now(&Rules::default()).0.number()));
     let date_label = translate(if business_date.is_some() { "business date" } else { "calendar date" });
     if let Some(requested) = as_of.filter(|requested| *requested > today) {
@@ -54,7 +54,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(if is_balanced { Exit::Done } else { Exit::Rejected })
 }
 
-/// The day that the balance is of.
+/// Returns the heading with the date of the trial balance.
 fn heading(as_of: Option<BusinessDate>, (date_label, today): (&str, BusinessDate)) -> String {
     match as_of.filter(|day| *day < today) {
         Some(day) => translate!("trial balance at the end of {}\n\n", report::date(day)),

@@ -1,4 +1,4 @@
-//! `fen turnover`: how much was booked and reserved, by ledger and code, over a period or day by day.
+//! `fen turnover`: prints the amounts booked and reserved by ledger and code, for a period or per day.
 //!
 //! Tested by `ops/fen/tests/feed.rs`.
 

@@ -1,7 +1,7 @@
-//! `fen verify`: re-adds everything and checks every invariant; names each fault.
+//! `fen verify`: recalculates all balances, checks every invariant and reports each violation.
 //!
-//! Opening the books already checks every checksum that recovery passes; the audit then reads the whole journal,
-//! adds every balance up again and compares, and holds the history against every digest that was signed.
+//! Opening the ledger already verifies every checksum that recovery reads. The audit then reads the whole
+//! journal, recalculates and compares every balance, and checks the history against every signed digest.
 
 mod cluster;
 
@@ -19,10 +19,10 @@ use serde::Serialize;
 use std::path::PathBuf;
 use std::time::Instant;
 
-/// What is said where nothing was found.
+/// The message printed if no errors were found.
 const PASSED_MESSAGE: &str = "The books are right: every balance is the sum of its entries, debits equal credits.";
 
-/// What to do where something was found.
+/// The advice printed if errors were found.
 const ADVICE: &str =
     "THE BOOKS ARE NOT RIGHT. Keep this directory as it is and restore from a backup or another replica.";
 
@@ -66,7 +66,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(if report.passed() { Exit::Done } else { Exit::Rejected })
 }
 
-/// What is said of an entry that was refused because it is no command.
+/// Describes a log entry that was rejected because it is not a valid command.
 fn describe_invalid_entry(entry: &MalformedEntry) -> String {
     let MalformedEntry { index, kind, reason } = entry;
     format!(
@@ -79,16 +79,16 @@ fn skipped_command(command: SkippedCommand) -> SkippedCommandReport {
     SkippedCommandReport { shard: None, entry: command.entry, op: command.op, reason: command.reason, set_aside }
 }
 
-/// A command that failed an assertion of some release, and was passed over.
+/// A command that was skipped because it failed an assertion in some release.
 #[derive(Serialize)]
 pub(crate) struct SkippedCommandReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     shard: Option<u32>,
-    /// Its place in the log.
+    /// The index of its log entry.
     entry: u64,
     op: String,
     reason: String,
-    /// Of a day-end, what alone was left out.
+    /// For a day-end, the single item that was excluded.
     #[serde(skip_serializing_if = "Option::is_none")]
     set_aside: Option<String>,
 }
@@ -106,17 +106,17 @@ impl SkippedCommandReport {
     }
 }
 
-/// What the audit found, on its way to a reader.
+/// The result of the audit, ready for output.
 pub(crate) struct VerifyReport<'a> {
-    /// Found.
+    /// The audit result.
     pub(crate) audit: &'a Audit,
-    /// What people should know although the books are right.
+    /// Notes for the user that do not make verification fail.
     pub(crate) notes: &'a [String],
-    /// Commands that were passed over.
+    /// The skipped commands.
     pub(crate) skipped: &'a [SkippedCommandReport],
-    /// Of the whole ledger.
+    /// The digest of the whole ledger.
     pub(crate) digest: &'a str,
-    /// From opening to the digest.
+    /// The time from opening the ledger to calculating the digest.
     pub(crate) seconds: f64,
 }
 
@@ -148,7 +148,7 @@ struct LedgerJson {
 }
 
 impl VerifyReport<'_> {
-    /// Whether nothing is wrong.
+    /// Returns whether verification passed.
     pub(crate) fn passed(&self) -> bool {
         let balanced = |totals: &fen_ledger::LedgerTotals| {
             totals.debits_posted == totals.credits_posted && totals.debits_pending == totals.credits_pending
@@ -185,7 +185,8 @@ impl VerifyReport<'_> {
             .map_err(|error| Failure::rejected(format!("the finding is not JSON: {error}")))
     }
 
-    /// `place` is where the books are, `advice` what to do where they are not right.
+    /// Formats the report. `location` is the ledger's location, and `advice` is printed if verification
+    /// failed.
     fn to_text(&self, location: &str, advice: &str) -> String {
         let audit = self.audit;
         let mut out = format!(
@@ -218,7 +219,7 @@ impl VerifyReport<'_> {
         out + &format!("\ndigest {} ({:.1} s)\n", self.digest, self.seconds)
     }
 
-    /// Debits and credits, ledger by ledger.
+    /// Formats debits and credits for each ledger.
     pub(crate) fn trial_balance(&self) -> String {
         let columns = [
             Column::Text("ledger"),

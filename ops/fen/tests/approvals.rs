@@ -1,4 +1,4 @@
-//! What a second person sees and hears, what the audit trail answers, and what ends with a certificate.
+//! Tests what an approver sees, what the audit trail reports, and what ends when a certificate is revoked.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -8,7 +8,8 @@ use fen_access::Role;
 use fen_access::access::Scope;
 use std::time::{Duration, Instant};
 
-/// A teller who moves 50.00 alone, another one, two loan officers, an operator, an auditor and two security officers.
+/// Sets up a teller who may move 50.00 alone, a second teller, two loan officers, an operator, an auditor and
+/// two security officers.
 async fn bank() -> Bank {
     let mut bank = Bank::open();
     let small = Scope { ledgers: [CNY].into(), up_to: Some(5_000), ..Scope::default() };
@@ -33,11 +34,11 @@ async fn bank() -> Bank {
 #[tokio::test(flavor = "multi_thread")]
 async fn approver_sees_effects_and_outcome() {
     let bank = bank().await;
-    // 900,000.00 are on the account; 1,000,000.00 are asked for.
+    // The account holds 900,000.00, and 1,000,000.00 is requested.
     let pending = bank.fen("anna", &["pay", "1001", "1002", "1000000.00"]);
     assert!(pending.contains("it waits as proposal 1"), "{pending}");
     let listing = bank.fen("bo", &["proposals"]);
-    // The loan of 100,000.00 was paid out to the payee.
+    // The loan of 100,000.00 was disbursed to the payee.
     let effects = [
         "payment of 1,000,000.00 CNY from account 1001 to account 1002",
         "account 1001: 900,000.00 CNY -> -100,000.00 CNY",
@@ -61,7 +62,7 @@ async fn approver_sees_effects_and_outcome() {
     let limit = "{\"op\":\"set_limits\",\"events\":[{\"account_id\":\"1002\",\"limit\":\"7000000\"}]}";
     assert!(bank.exec("li", limit).contains("it waits as proposal 3"));
     let listing = bank.fen("he", &["proposals"]);
-    // What is given up is what is owed today, without interest of days to come.
+    // The write-off covers what is owed today, excluding future interest.
     let loan = bank.fen("he", &["loan", "17"]);
     let payoff = loan.lines().find_map(|line| line.trim().strip_prefix("settles it today")).unwrap().trim();
     let write_off_effect = format!("owed of loan 17: {payoff} CNY -> 0.00 CNY");
@@ -91,7 +92,7 @@ async fn audit_trail_records_subjects_and_redacts_customer_data() {
     assert!(!audit.contains("person/li"), "{audit}");
     let (changes, reads) = audit.split_once("looked at:").unwrap();
     assert!(changes.contains("create_transfers") && reads.contains("read_"), "{audit}");
-    // Whatever is asked beside it, such as who opened the account, names it too.
+    // Auxiliary queries, such as who opened the account, are also audited with the account as their subject.
     bank.fen("li", &["account", "1001"]);
     let by_li = bank.fen("auditor", &["audit", "--who", "li", "--json"]);
     let is_customer_read =
@@ -149,7 +150,7 @@ async fn revoking_a_certificate_ends_its_sessions() {
     assert!(
         bank.fen("bo", &["account", "1001"]).contains("revoked") || started.elapsed() >= Duration::from_secs(5)
     );
-    // Who is not on the list goes on.
+    // Users whose certificates are not revoked are unaffected.
     bank.log_in("anna").await;
     assert!(bank.page("anna", "/console/accounts/1001").contains("900,000.00"));
 }
@@ -181,7 +182,7 @@ async fn proposals_show_their_reason_and_effects() {
     assert_proposed(&bank, "sun", &["access", "grant", "bo", "teller", "--ledger", "156", "--up-to", "10.00"]);
     let listing = bank.fen("wu", &["proposals"]);
     assert!(listing.contains("roles of person/bo: teller -> teller, in CNY, alone up to 10.00 CNY"), "{listing}");
-    // The console asks for the reason once something waits.
+    // The console prompts for a reason once a proposal is pending.
     bank.log_in("li").await;
     let form = format!("form={}&id={:032x}", bank.users["li"].form_token, 77);
     let (_, _, page) =

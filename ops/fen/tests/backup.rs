@@ -1,4 +1,4 @@
-//! `fen cluster backup` and `restore`, as an operator gives them.
+//! Tests `fen cluster backup` and `restore` as an operator runs them.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -36,7 +36,7 @@ async fn backup_restores_into_a_new_cluster() {
     assert!(restored.contains("2 shards, on nodes [3]"), "{restored}");
     nodes.start(3);
     let restored_endpoints = nodes.endpoints(&[3]);
-    // A node that was started just now has not led its shards yet.
+    // A node that has just started is not yet the leader of its shards.
     wait_until("nothing is found wrong", async || {
         let found = nodes.run(&["--json", "verify", "--endpoint", &restored_endpoints[0]]);
         String::from_utf8(found.stdout).unwrap().contains("\"verified\":true")

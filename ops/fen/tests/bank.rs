@@ -1,4 +1,5 @@
-//! A bank on one node with certificates, whose console listens on loopback: people with roles, who come by the command line, REST and a browser.
+//! A test bank on one node with TLS and a console on loopback. Its users have roles and connect by command
+//! line, REST and browser.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -21,16 +22,16 @@ use std::time::Duration;
 pub(crate) const CNY: u32 = 156;
 pub(crate) const USD: u32 = 840;
 
-/// Its ID and its LEDGER are put in.
+/// A product template; `ID` and `LEDGER` are substituted.
 pub(crate) const PRODUCT: &str = "{\"op\":\"put_product\",\"id\":\"ID\",\"ledger\":LEDGER,\"amount_min\":\"1\",\"amount_max\":\"20000000\",\"periods_min\":3,\
     \"periods_max\":36,\"rate_min\":\"4\",\"rate_max\":\"24\",\"rate_per\":\"year\",\"period\":{\"unit\":\"month\",\"every\":1},\
     \"amortisation\":\"equal_instalment\",\"interest\":\"declining\",\"interest_accrual\":\"per_period\",\"day_count\":\"30/360\",\
     \"rounding\":{\"mode\":\"half_even\",\"to\":\"1\"},\"prepayment\":\"smaller_instalments\"}";
 
-/// A node with certificates, whose console listens on loopback, and people with roles.
+/// A node with TLS and a console on loopback, and users with roles.
 pub(crate) struct Bank {
     nodes: Nodes,
-    /// Where clients reach the first node, and the second one, if there is one.
+    /// The client address of the first node, and of the second if there is one.
     address: String,
     second_address: Option<String>,
     console: String,
@@ -39,7 +40,7 @@ pub(crate) struct Bank {
     pub(crate) last_id: u64,
 }
 
-/// How somebody comes.
+/// A user's clients and session state.
 pub(crate) struct User {
     pub(crate) client: Client,
     security: ClientSecurity,
@@ -47,7 +48,7 @@ pub(crate) struct User {
     pub(crate) form_token: String,
 }
 
-/// An account of a customer who has several.
+/// Returns the id of one of a customer's several accounts.
 pub(crate) fn account_of(customer: u64, number: u64) -> u128 {
     u128::from(customer) << 64 | u128::from(number)
 }
@@ -61,7 +62,7 @@ impl Bank {
         Self::with_nodes(1, 1)
     }
 
-    /// The same on one or two nodes, whose customers are on so many shards.
+    /// Starts a bank on one or two nodes with the given number of shards.
     pub(crate) fn with_nodes(count: u64, shards: u32) -> Self {
         let mut nodes = Nodes::new();
         (1..=count).for_each(|node| nodes.write_config(node, "c0ffee"));
@@ -89,7 +90,7 @@ impl Bank {
         bank
     }
 
-    /// Accounts, a loan and a product in each of two currencies.
+    /// Creates accounts, a loan and a product in each of two currencies.
     fn set_up(&self) {
         let mut lines = Vec::new();
         for (ledger, first) in [(CNY, 1_000), (USD, 2_000)] {
@@ -97,7 +98,7 @@ impl Bank {
                 let id = first + accounts;
                 format!(",{{\"id\":\"{id}\",\"ledger\":{ledger},\"code\":1,\"flags\":[\"debits_must_not_exceed_credits\"]}}")
             });
-            // The last two are one customer's.
+            // The last two accounts belong to one customer.
             let same_customer = [1, 2].map(|number| account_of(first, number));
             let accounts = accounts.chain(same_customer.map(|id| {
                 format!(",{{\"id\":\"{id}\",\"ledger\":{ledger},\"code\":1,\"flags\":[\"debits_must_not_exceed_credits\"]}}")
@@ -129,12 +130,12 @@ impl Bank {
         assert!(!output.contains("error") && output.matches("created").count() >= 12, "{output}");
     }
 
-    /// A client with the certificate in somebody's folder.
+    /// Returns a client with the certificate in a user's directory.
     pub(crate) fn client_of(&self, name: &str) -> Client {
         self.client_at(&self.address, name)
     }
 
-    /// The same, who asks the second node.
+    /// Returns such a client for the second node.
     pub(crate) fn second_node_client(&self, name: &str) -> Client {
         self.client_at(self.second_address.as_ref().unwrap(), name)
     }
@@ -151,7 +152,7 @@ impl Bank {
         }
     }
 
-    /// A certificate, roles, and a browser that is logged in.
+    /// Adds a user with a certificate, roles and browser state.
     pub(crate) async fn add_user(&mut self, name: &str, roles: &[(Role, Scope)]) {
         let ca = CaDirectory::open(&self.nodes.directory().join("authority")).unwrap();
         let (principal, directory): (Principal, _) = (name.parse().unwrap(), self.nodes.directory().join(name));
@@ -179,18 +180,18 @@ impl Bank {
         self.access_request(officer, &Request::Close).await.unwrap();
     }
 
-    /// A link that logs in once: its path.
+    /// Returns the path of a single-use login link.
     pub(crate) async fn link(&self, name: &str) -> String {
         let Ok(AccessReply::Link { url }) = self.access_request(name, &Request::Link).await else { panic!("no link") };
         "/".to_owned() + url.split_once("://").unwrap().1.split_once('/').unwrap().1
     }
 
-    /// A page as the browser of somebody who is logged in shows it.
+    /// Fetches a page as a logged-in user.
     pub(crate) fn page(&self, name: &str, path: &str) -> String {
         self.browse(name, "GET", path, "").2
     }
 
-    /// What `fen` says to somebody, whatever it comes to.
+    /// Runs `fen` as a user and returns its output, whether or not it succeeds.
     pub(crate) fn fen(&self, name: &str, arguments: &[&str]) -> String {
         let output = fen()
             .current_dir(self.nodes.directory())
@@ -201,18 +202,18 @@ impl Bank {
         (String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr)).into_owned()
     }
 
-    /// What `fen exec` answers to somebody's lines.
+    /// Runs `fen exec` as a user and returns its replies.
     pub(crate) fn exec(&self, name: &str, lines: &str) -> String {
         let certificates = self.nodes.directory().join(name);
         Nodes::exec(&["--endpoint", &self.address, "--certificates", certificates.to_str().unwrap()], lines)
     }
 
-    /// Lays a file where commands are given.
+    /// Writes a file into the commands' working directory.
     pub(crate) fn write(&self, name: &str, text: &str) {
         std::fs::write(self.nodes.directory().join(name), text).unwrap();
     }
 
-    /// Logs a browser in by a link, and learns what its forms bear.
+    /// Logs a browser in with a link and stores its form token.
     pub(crate) async fn log_in(&mut self, name: &str) {
         let path = self.link(name).await;
         let (_, head, _) = self.browse(name, "GET", &path, "");
@@ -235,14 +236,14 @@ impl Bank {
         exchange(stream, &self.console, (method, path), &headers, body)
     }
 
-    /// REST, with a certificate.
+    /// Makes a REST request with a user's certificate.
     pub(crate) fn rest(&self, name: &str, method: &str, path: &str, body: &str) -> (u16, String, String) {
         let stream = over_tls(&self.address, &self.users[name].security);
         exchange(stream, &self.address, (method, path), "Content-Type: application/json\r\n", body)
     }
 }
 
-/// A connection to a node, by the client's certificate, if it has one.
+/// Opens a TLS connection to a node, with the client's certificate if it has one.
 pub(crate) fn over_tls(address: &str, security: &ClientSecurity) -> impl Read + Write {
     let mut roots = RootCertStore::empty();
     for root in CertificateDer::pem_slice_iter(security.authority.as_bytes()) {
@@ -271,7 +272,7 @@ fn client(address: &str, security: ClientSecurity) -> Client {
         .unwrap()
 }
 
-/// One request over a connection of its own: status, head and body.
+/// Makes one request on a new connection and returns the status, headers and body.
 pub(crate) fn exchange(
     mut stream: impl Read + Write,
     host: &str,
@@ -286,7 +287,7 @@ pub(crate) fn exchange(
     )
     .unwrap();
     let mut reply = Vec::new();
-    // A peer that closes without a last word of TLS has said all.
+    // The peer may close without a TLS close notification; the response is still complete.
     let _closed = stream.read_to_end(&mut reply);
     let reply = String::from_utf8_lossy(&reply).into_owned();
     let (head, body) = reply.split_once("\r\n\r\n").unwrap_or_else(|| panic!("{method} {path}: {reply}"));

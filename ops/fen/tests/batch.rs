@@ -1,4 +1,5 @@
-//! `fen batch` as a bank would use it: files in, outcomes back, each item exactly once.
+//! Tests `fen batch` as a bank uses it: files are submitted, outcomes are returned, and each item is executed
+//! exactly once.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -26,7 +27,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-/// A bank in a directory: a treasury, customers 1 to 20 with 10.00 each, and a product.
+/// A ledger in a directory with a treasury account, customers 1 to 20 with 10.00 each, and a product.
 struct Bank {
     directory: tempfile::TempDir,
 }
@@ -69,7 +70,7 @@ impl Bank {
         path
     }
 
-    /// Gives a command with `--data` and `--json`; its exit code and its lines.
+    /// Runs a command with `--data` and `--json` and returns its exit code and output lines.
     fn batch(&self, arguments: &[&str]) -> (i32, Vec<Value>) {
         let data = self.data();
         let command_line: Vec<&str> =
@@ -80,7 +81,7 @@ impl Bank {
         (code(&output), lines)
     }
 
-    /// Closes days up to one; the lines that it printed.
+    /// Closes days up to `through` and returns the output lines.
     fn day_end(&self, through: &str) -> Vec<Value> {
         let data = self.data();
         let command_line = ["day-end", "run", "--through", through, "--data", text(&data), "--json"];
@@ -267,10 +268,10 @@ fn lost_outcomes_are_rebuilt_from_the_file() {
     });
 }
 
-/// A file of so many items.
+/// The number of items in the large file.
 const ITEM_COUNT: u32 = 12_000;
 
-/// Kills a run of the file `MANY` in its middle; how many outcomes it kept.
+/// Kills a run of the file `MANY` partway through and returns the number of stored outcomes.
 fn kill_run(bank: &Bank) -> u64 {
     let file = bank.file("many.csv", &transfers(ITEM_COUNT));
     let data = bank.data();
@@ -286,7 +287,7 @@ fn kill_run(bank: &Bank) -> u64 {
     outcomes_in(&data)
 }
 
-/// Kills a run, lets something happen to what it left, and runs it to its end.
+/// Kills a run, applies `tamper` to its data directory, and resumes it to completion.
 fn kill_and_resume(tamper: impl Fn(&Path)) {
     let bank = Bank::open();
     let (data, stored) = (bank.data(), kill_run(&bank));
@@ -295,7 +296,7 @@ fn kill_and_resume(tamper: impl Fn(&Path)) {
     }
     let (exit, lines) = bank.batch(&["run"]);
     assert_eq!(exit, 0);
-    // The very last moment may have been after its end; then there is nothing left to run.
+    // The kill may have come after the run finished, in which case nothing is left to run.
     assert!(lines.is_empty() == (stored >= u64::from(ITEM_COUNT)), "{stored} outcomes were kept");
     let (_, lines) = bank.batch(&["status", "MANY"]);
     assert_eq!([&lines[0]["state"], &lines[0]["taken"]], [&json!("done"), &json!(ITEM_COUNT)]);
@@ -306,7 +307,7 @@ fn kill_and_resume(tamper: impl Fn(&Path)) {
     assert_eq!(code(&run(&["verify", "--data", text(&data)], b"")), 0);
 }
 
-/// How many outcomes lie in the first file's folder.
+/// Returns the number of outcomes stored in the first file's directory.
 fn outcomes_in(data: &Path) -> u64 {
     let Ok(directories) = fs::read_dir(data.join("batches")) else { return 0 };
     let sizes = directories.flatten().filter_map(|directory| fs::metadata(directory.path().join("outcomes")).ok());
@@ -434,7 +435,7 @@ fn all_or_nothing_file_is_atomic() {
     assert_eq!([&lines[0]["taken"], &lines[0]["refused"]], [&json!(2), &json!(0)]);
 }
 
-/// What became of a file is gathered anew from the books, and nothing that was refused is done on this occasion.
+/// A file's outcomes are rebuilt from the ledger, and no previously rejected item is executed in the process.
 #[test]
 fn resubmitting_a_finished_file_executes_nothing() {
     let bank = Bank::open();
@@ -480,7 +481,7 @@ fn repayments_collect_partially_and_retry() {
         ),
     );
     session.finish();
-    // 10.00 and 60.00 less are there: 70.00 of 110.00.
+    // The account has 10.00 plus the remaining 60.00 of the loan: 70.00 of the 110.00 requested.
     let rules = bank.file("rules.toml", "[collect]\npartly = true\nretry_days = 2\n");
     let file =
         bank.file("collect.csv", "id,act,loan_id,debit_account,amount,currency\nC-1,repay,55,9,110.00,CNY\n");

@@ -1,11 +1,13 @@
-//! `fen bench` and `fen cost` end to end, small: the check runs, the contract's fields are there, wrong use is told.
+//! Small end-to-end tests of `fen bench` and `fen cost`: verification runs, the report has the documented
+//! fields, and usage errors are reported.
 
 use crate::fen;
 
 use fen::{code, err, out, run, text};
 use serde_json::Value;
 
-/// A directory on the disk that holds the sources: the temporary one of the machine may be in memory.
+/// Creates a directory on the disk that holds the sources, because the system's temporary directory may be in
+/// memory.
 fn temp_dir() -> tempfile::TempDir {
     tempfile::Builder::new()
         .prefix("fen-bench-")
@@ -105,7 +107,7 @@ fn several_client_processes_pay_between_shards_and_are_verified() {
     let output = run(&[&arguments[..], &more, &["--data", text(&data)]].concat(), b"");
     assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
     let report = last_line(&output);
-    // One that is asked for again after a slow answer hears that its id was refused before.
+    // A transfer that is retried after a slow response gets the status that its id already failed.
     let rejected = report["refused"].as_object().expect("refusals by status");
     let rejected: u64 = rejected.values().filter_map(Value::as_u64).sum();
     assert!(rejected > 0, "some are refused");

@@ -1,5 +1,5 @@
-//! A cluster of real processes on loopback: its leader is killed, then stopped without a word, then all are killed.
-//! Every transfer that was answered is there once, and none is there twice.
+//! A cluster of real processes on loopback. Its leader is killed, then a leader is suspended, then all nodes
+//! are killed. Every acknowledged transfer must exist exactly once.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -17,7 +17,7 @@ const BANK: AccountId = AccountId::new(1);
 const ANNA: AccountId = AccountId::new(2);
 const CNY: LedgerCode = LedgerCode::new(156);
 
-/// `fen dev`, stopped in order when the test ends.
+/// A running `fen dev`, shut down gracefully when the test ends.
 struct Dev {
     process: Child,
     endpoints: Vec<String>,
@@ -99,7 +99,7 @@ async fn leader(client: &Client) -> u64 {
     }
 }
 
-/// What the payers did.
+/// Progress counters shared by the payers.
 #[derive(Default)]
 struct Progress {
     acknowledged: AtomicU64,
@@ -153,7 +153,7 @@ async fn acknowledged_transfers_survive_kills_exactly_once() {
     wait_for_responses(&progress, 200).await;
     eprintln!("gap after kill -9 of the leader: {} ms", progress.longest_gap_ms.swap(0, Ordering::Relaxed));
 
-    // The killed one has to be back, or a second one down is no majority.
+    // Wait for the killed node to catch up, because losing a second one would break the quorum.
     let stopped = leader(&client).await;
     let all_back = async {
         while client

@@ -1,4 +1,4 @@
-//! What one person moves alone in a day, on two shards and by two nodes at once.
+//! A user's daily limit without approval, enforced across two shards and two nodes concurrently.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -9,7 +9,7 @@ use fen_access::access::Scope;
 use fen_api::{Client, ClientError};
 use futures_util::future::join_all;
 
-/// Customers who have an account each: some are on either shard.
+/// Customers with one account each, spread over both shards.
 const CUSTOMERS: std::ops::Range<u64> = 3_001..3_011;
 
 fn payment(id: u64, from: u64, to: u64, amount: u64) -> String {
@@ -35,7 +35,7 @@ fn repayment(id: u64, amount: u64) -> String {
     format!("{{\"op\":\"repay\",\"id\":\"{id}\",\"loan_id\":\"17\",\"amount\":\"{amount}\"}}")
 }
 
-/// What somebody hears, in words.
+/// Executes a command and returns the reply or the rejection message.
 async fn reply_text(client: &Client, line: &str) -> String {
     match client.execute(line).await {
         Ok(reply) => reply,
@@ -44,7 +44,7 @@ async fn reply_text(client: &Client, line: &str) -> String {
     }
 }
 
-/// A teller who moves 100.00 alone in a day, and customers with money.
+/// Creates a bank with funded customers and a teller whose daily limit is 100.00.
 async fn bank() -> Bank {
     let mut bank = Bank::with_nodes(2, 2);
     let account = |id| {
@@ -71,7 +71,7 @@ async fn bank() -> Bank {
 async fn concurrent_calls_on_two_nodes_share_the_daily_limit() {
     let bank = bank().await;
     let clients = [bank.client_of("anna"), bank.second_node_client("anna")];
-    // 30.00 each: three of them find room.
+    // Each payment is 30.00, so three fit within the limit.
     let both = |customer: u64| {
         let (id, to) = (customer * 100, 3_001 + customer % 10);
         [(0, payment(id, customer, to, 3_000)), (1, payment(id + 1, customer, to, 3_000))]
@@ -89,13 +89,13 @@ async fn concurrent_calls_on_two_nodes_share_the_daily_limit() {
         replies.iter().filter(|reply| reply.contains("it waits as proposal")).count() == 17,
         "{replies:?}"
     );
-    // 10.00 are left. What the books refuse takes none of it, and a repayment counts as a payment does.
+    // 10.00 remain. A payment that the ledger rejects uses none of it, and a repayment counts like a payment.
     let [first, second] = &clients;
     assert!(reply_text(first, &payment(200_001, 1_004, 3_001, 1_000)).await.contains("exceeds_credits"));
     assert!(reply_text(second, &repayment(200_002, 1_001)).await.contains("it waits as proposal"));
     assert!(reply_text(second, &repayment(200_003, 1_000)).await.contains("\"created\""));
     assert!(reply_text(first, &payment(200_004, 3_001, 3_002, 1)).await.contains("it waits as proposal"));
-    // Sent again, what was done is answered as done.
+    // A retry of a completed operation is reported as existing.
     assert!(reply_text(first, &paid[0].1).await.contains("\"exists\""));
     assert!(reply_text(second, &repayment(200_003, 1_000)).await.contains("\"exists\""));
 }
@@ -109,7 +109,7 @@ async fn posted_reservations_count_once_on_any_shard() {
         let reply = reply_text(&bo, &reservation).await;
         assert!(reply.contains("\"created\""), "{reply}");
     }
-    // Customers of either shard: three times 30.00 find room in 100.00.
+    // Across customers of both shards, three posts of 30.00 fit within 100.00.
     let mut replies = Vec::new();
     for customer in CUSTOMERS {
         replies.push(reply_text(&anna, &post(customer)).await);
@@ -118,16 +118,16 @@ async fn posted_reservations_count_once_on_any_shard() {
     let waiting = replies.iter().filter(|reply| reply.contains("it waits as proposal")).count();
     assert_eq!((done, waiting), (3, 7), "{replies:?}");
     assert!(reply_text(&anna, &post(3_001)).await.contains("\"exists\""), "sent again it is answered as it was");
-    // What is not there takes nothing of the rest.
+    // Posting a missing reservation uses none of the remaining limit.
     assert!(reply_text(&anna, &post(9_999)).await.contains("pending_transfer_not_found"));
     assert!(reply_text(&anna, &payment(300_001, 3_001, 3_002, 1_001)).await.contains("it waits as proposal"));
-    // Her own reservation is one payment with what is posted of it, at once or later.
+    // Her own reservation and its post count as one payment, whenever it is posted.
     assert!(reply_text(&anna, &reserved(&payment(300_002, 3_001, 3_002, 500))).await.contains("\"created\""));
     let end = post(0).replace("\"pending_id\":\"0\"", "\"pending_id\":\"300002\"");
     assert!(reply_text(&anna, &end).await.contains("\"created\""));
     assert!(reply_text(&anna, &payment(300_003, 3_004, 3_002, 500)).await.contains("\"created\""));
     assert!(reply_text(&anna, &payment(300_004, 3_004, 3_002, 1)).await.contains("it waits as proposal"));
-    // The end of a chain posts it, too. Two accounts of one customer are on one shard.
+    // Posting a pending chain counts too. Two accounts of one customer are on the same shard.
     let for_one_customer = |line: &str| {
         let [own, second] = [1, 2].map(|number| format!("\"{}\"", account_of(1_000, number)));
         line.replace("\"7\"", &own).replace("\"8\"", &second)

@@ -1,4 +1,4 @@
-//! `fen model` and `fen decide`, with the examples that are shipped.
+//! Tests of `fen model` and `fen decide` with the shipped examples.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -17,7 +17,7 @@ fn lines(output: &str) -> Vec<Value> {
     output.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-/// Scores of real loans are those that LightGBM itself gave, on every row.
+/// The scores of real loans match LightGBM's own on every row.
 #[test]
 fn real_loan_scores_match_lightgbm() {
     let (model, features) = (example("berka/risk.txt"), example("berka/features.csv"));
@@ -79,7 +79,7 @@ fn each_input_line_gets_a_decision() {
     ] {
         assert_eq!(first[field], value, "{field}");
     }
-    // Against the middle of -40 to 60 points.
+    // Relative to the midpoint of the range from -40 to 60 points.
     let reason = json!({"feature": "instalments_to_income", "value": "0.15", "points": "50"});
     assert_eq!(first["reasons"][0], reason);
     for field in ["model", "features", "policy"] {
@@ -155,7 +155,7 @@ fn invalid_files_are_rejected_with_a_remedy() {
     let score = |features: &str, more: &[&str]| {
         run(&[&["model", "score", &model, "--features", features][..], more].concat(), b"")
     };
-    // As a spreadsheet saves it, with columns of the bank's own.
+    // The file as a spreadsheet saves it, with additional columns from the bank.
     let table = "\u{feff}id;home;months_employed;instalments_to_income;late_payments\r\n7;rent;12;0.1;0\r\n8;tent;;0.1;0\r\n";
     let applicants = file("applicants.csv", table);
     let output = score(&applicants, &[]);
@@ -190,7 +190,7 @@ fn invalid_files_are_rejected_with_a_remedy() {
     assert!(err(&output).contains("model scorecard.toml: "), "{}", err(&output));
 }
 
-/// The loan names the decision, and the same case is paid out once.
+/// The loan references its decision, and the same application is disbursed only once.
 #[test]
 fn approved_loan_is_disbursed_in_the_same_call() {
     let directory = tempfile::tempdir().unwrap();
@@ -241,7 +241,7 @@ fn approved_loan_is_disbursed_in_the_same_call() {
     assert_eq!((code(&output), err(&output).as_str()), (1, "fen: there is no product 103\n"));
 }
 
-/// An auditor who has the features, the policy and the model decides again and gets the same, bit for bit.
+/// An auditor with the features, the policy and the model can reproduce a decision bit for bit.
 #[test]
 fn recorded_decisions_are_reproducible() {
     let directory = tempfile::tempdir().unwrap();
@@ -299,7 +299,8 @@ fn recorded_decisions_are_reproducible() {
     assert!(reported.contains("420 to 440") || reported.contains("440 to 460"), "{reported}");
 }
 
-/// Facts that a source signed count while the customer's consent stands, and nobody else may tell them.
+/// Facts signed by a data source are used while the customer's consent is valid, and only that source may
+/// supply them.
 #[test]
 fn shared_facts_require_valid_consent() {
     let directory = tempfile::tempdir().unwrap();

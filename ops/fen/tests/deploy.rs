@@ -1,5 +1,5 @@
-//! What an operator deploys names only what there is: figures that nodes show, runbooks for alerts, keys of a
-//! configuration.
+//! Checks that deployment files only refer to things that exist: metrics that nodes expose, runbooks for
+//! alerts, and configuration keys.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -15,7 +15,7 @@ fn text(path: &Path) -> String {
     std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// Words that begin with `fen_`, as figures are called.
+/// Returns the metric names in a text, which start with `fen_`.
 fn metric_names(text: &str) -> BTreeSet<String> {
     let words = text.split(|character: char| !(character.is_ascii_alphanumeric() || character == '_'));
     let name = |word: &str| word.strip_suffix("_bucket").unwrap_or(word).to_owned();
@@ -30,7 +30,7 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
     let runbooks: BTreeSet<String> = std::fs::read_dir(ops().join("runbooks"))
         .unwrap()
         .map(|entry| entry.unwrap().path().file_stem().unwrap().to_str().unwrap().to_owned())
-        // The others are what an operator does of his own accord.
+        // The other runbooks describe procedures that an operator starts without an alert.
         .filter(|name| name.starts_with("Fen"))
         .collect();
     assert!(!alert_names.is_empty());
@@ -70,7 +70,7 @@ fn example_configuration_parses() {
 #[test]
 fn service_limits_restarts_and_keeps_data_private() {
     let service = text(&ops().join("deploy/fen.service"));
-    // systemd takes these two in the section of the unit alone, and passes over them elsewhere.
+    // systemd only accepts these two in the unit section, and ignores them in any other.
     let (unit, rest) = service.split_once("[Service]").unwrap();
     for line in ["StartLimitIntervalSec=600", "StartLimitBurst=10"] {
         assert!(unit.lines().any(|other| other == line), "{line}");
@@ -88,7 +88,7 @@ fn containers_match_their_node_configurations() {
         compose.contains("image: fen:latest") && image.contains("\"fen:latest\""),
         "the image that is made"
     );
-    // As README.md makes them.
+    // Generate the configurations as README.md describes.
     let directory = tempfile::tempdir().unwrap();
     let bank = directory.path().join("bank");
     let arguments = ["cluster", "prepare", fen::text(&bank), "10.77.0.11", "10.77.0.12", "10.77.0.13"];

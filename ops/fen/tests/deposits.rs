@@ -1,4 +1,4 @@
-//! `fen deposit` as a bank uses it.
+//! End-to-end tests of `fen deposit`.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -7,14 +7,15 @@ use crate::fen;
 use fen::{code, err, out, run, text};
 use std::path::Path;
 
-/// Runs a command on some books; it has to work.
+/// Runs a command on a ledger and asserts that it succeeds.
 fn run_ok(data: &Path, arguments: &[&str]) -> String {
     let output = run(&[arguments, &["--data", text(data)]].concat(), b"");
     assert_eq!(code(&output), 0, "{arguments:?}: {}", err(&output));
     out(&output)
 }
 
-/// A year of a deposit; in July somebody notices a payment that should never have come, if there was one.
+/// Runs a deposit for a year and returns its balance. With `has_mistake`, an erroneous payment is made and
+/// then reversed in July.
 fn balance_after_year(data: &Path, (product, id, currency): (&str, &str, &str), has_mistake: bool) -> String {
     let terms = format!("{}/../examples/deposits/{product}.toml", env!("CARGO_MANIFEST_DIR"));
     run_ok(data, &["deposit", "product", &terms]);
@@ -40,7 +41,7 @@ fn balance_after_year(data: &Path, (product, id, currency): (&str, &str, &str), 
 
 #[test]
 fn back_valued_reversal_leaves_interest_unaffected() {
-    // Whole yuan earn; rates by the balance.
+    // One product pays interest on whole yuan only; the other has rates tiered by balance.
     for product in [("demand", "201", "CNY"), ("savings", "202", "EUR")] {
         let directory = tempfile::tempdir().unwrap();
         let (wrong, right) = (directory.path().join("wrong"), directory.path().join("right"));

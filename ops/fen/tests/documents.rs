@@ -1,7 +1,8 @@
-//! The documentation is true: the commands of README.md and docs/ run as they stand and print what the pages show; commands,
-//! flags, files and sections that any page names exist; pages and `--help` use the words of the field.
+//! Checks the documentation. The commands in README.md and docs/ run unmodified and print what the pages
+//! show. Every command, flag, file and section that a page mentions exists. Pages and `--help` use standard
+//! terminology.
 //!
-//! How a page marks what a test cannot run is told in `documents/page.rs`.
+//! `documents/page.rs` explains how a page marks commands that a test cannot run.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -17,10 +18,10 @@ use std::process::{Child, ChildStdout, Command, Output, Stdio};
 
 const FEN: &str = env!("CARGO_BIN_EXE_fen");
 
-/// Pages whose commands are run.
+/// The pages whose commands are run.
 const EXECUTED_PAGES: [&str; 2] = ["README.md", "docs"];
 
-/// Further pages, whose words and names are checked.
+/// Additional pages whose terminology and references are checked.
 const CHECKED_PAGES: [&str; 5] = [
     "ARCHITECTURE.md",
     "ops/design-decisions",
@@ -29,7 +30,7 @@ const CHECKED_PAGES: [&str; 5] = [
     "ops/examples/payments/README.md",
 ];
 
-/// Words with a private sense, and those to write instead.
+/// Project jargon and the standard terms to use instead.
 const JARGON: [(&str, &str); 9] = [
     ("scribe", "log writer"),
     ("parcel", "entry batch"),
@@ -42,7 +43,7 @@ const JARGON: [(&str, &str); 9] = [
     ("whomever", "a sentence that says whom"),
 ];
 
-/// The project's folder.
+/// Returns the project's root directory.
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").canonicalize().unwrap()
 }
@@ -62,7 +63,7 @@ fn pages(paths: &[&str]) -> Vec<Page> {
     files.iter().map(|file| Page::read(file)).collect()
 }
 
-/// Where something stands, for a report.
+/// Formats a file and line for a report.
 fn location(page: &Page, line: usize) -> String {
     format!("{}:{line}", page.file.strip_prefix(root()).unwrap().display())
 }
@@ -71,7 +72,7 @@ fn assert_no_problems(problems: &[String]) {
     assert!(problems.is_empty(), "{} faults:\n{}", problems.len(), problems.join("\n"));
 }
 
-/// A shell in which `fen` is the one that was built. It ends by itself.
+/// Builds a shell command with a timeout, in which `fen` is the binary under test.
 fn shell(directory: &Path, script: &str) -> Command {
     let programs = Path::new(FEN).parent().unwrap().display();
     let path = std::env::var("PATH").unwrap_or_default();
@@ -81,14 +82,14 @@ fn shell(directory: &Path, script: &str) -> Command {
     command
 }
 
-/// A command that goes on while the rest of its page runs; told to stop when dropped.
+/// A command that runs in the background for the rest of its page. It is interrupted when dropped.
 struct BackgroundCommand {
     child: Child,
     _output: BufReader<ChildStdout>,
 }
 
 impl BackgroundCommand {
-    /// Starts it, and waits until it has printed a line with this text.
+    /// Starts the command and waits until it prints a line containing `until`.
     fn start(directory: &Path, command: &str, until: &str) -> Result<Self, String> {
         let mut child = Command::new(FEN)
             .args(command.split_whitespace().skip(1))
@@ -107,13 +108,13 @@ impl BackgroundCommand {
 
 impl Drop for BackgroundCommand {
     fn drop(&mut self) {
-        // As Ctrl-C: a cluster ends its nodes then, and they leave the folder in peace.
+        // Like Ctrl-C: a cluster then stops its nodes, so that they no longer write to the directory.
         let _signalled = Command::new("sh").args(["-c", &format!("kill -INT {}", self.child.id())]).status();
         let _status = self.child.wait();
     }
 }
 
-/// Runs a page's blocks one after the other in a folder of their own; tells what was not as the page says.
+/// Runs a page's blocks in order in a fresh directory, and returns the deviations from the page.
 fn run(page: &Page) -> Vec<String> {
     let directory = tempfile::tempdir().unwrap();
     std::os::unix::fs::symlink(root().join("ops"), directory.path().join("ops")).unwrap();
@@ -121,7 +122,7 @@ fn run(page: &Page) -> Vec<String> {
     let mut background = Vec::new();
     let mut problems = Vec::new();
     for Block { line, directive: mark, script, output } in page.blocks() {
-        // Other tests may have a cluster at the same time.
+        // Other tests may be running a cluster at the same time.
         let script = script
             .replace("127.0.0.1:7001", &format!("127.0.0.1:{port}"))
             .replace("fen dev ", &format!("fen dev --port {port} "));
@@ -148,8 +149,8 @@ fn run(page: &Page) -> Vec<String> {
     problems
 }
 
-/// As [`run`]. On a busy machine a cluster may be between two leaders at the moment in which a page says that all is well, so a
-/// page with a cluster is begun anew, twice at most.
+/// Like [`run`], but retries a page with a cluster up to twice. On a busy machine, a cluster may be in an
+/// election just when the page expects it to be healthy.
 fn run_with_retries(page: &Page) -> Vec<String> {
     let has_cluster = page.blocks().iter().any(|block| matches!(block.directive, Directive::Background { .. }));
     let mut problems = run(page);
@@ -164,11 +165,12 @@ fn run_with_retries(page: &Page) -> Vec<String> {
 
 #[test]
 fn documented_commands_run() {
-    // One after the other: several clusters at once would keep each other from being well.
+    // Run sequentially, because several clusters at once would make each other unhealthy.
     assert_no_problems(&pages(&EXECUTED_PAGES).iter().flat_map(run_with_retries).collect::<Vec<_>>());
 }
 
-/// Why `fen` would not take a command, as its own parser says; a place for a value, such as `N`, is as good as one.
+/// Returns the parser's error if `fen` would reject a command. A placeholder such as `N` counts as a valid
+/// value.
 fn parse_error(call: &str) -> Option<String> {
     let words = call.split_whitespace().skip(1);
     let words = words.take_while(|word| !word.starts_with(['<', '>', '#'])).filter(|word| *word != "...");
@@ -180,14 +182,14 @@ fn parse_error(call: &str) -> Option<String> {
         .then(|| format!("`{call}`: {}", errors.lines().next().unwrap_or_default()))
 }
 
-/// Whether a text in backticks names a file or folder of the project.
+/// Returns whether inline code names a file or directory of the project.
 fn is_path(code: &str) -> bool {
     let tops = ["benches/", "cluster/", "compat/", "docs/", "ledger/", "loadgen/", "ops/", "xtask/"];
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "/._-".contains(character);
     tops.iter().any(|top| code.starts_with(top)) && code.chars().all(is_plain)
 }
 
-/// What is wrong with a link, if anything.
+/// Returns the problem with a link, if it is broken.
 fn link_problem(page: &Page, link: &str) -> Option<String> {
     let (file, section) = link.split_once('#').unwrap_or((link, ""));
     let target = if file.is_empty() { page.file.clone() } else { page.file.parent().unwrap().join(file) };
@@ -201,7 +203,7 @@ fn link_problem(page: &Page, link: &str) -> Option<String> {
 #[test]
 fn referenced_commands_files_and_sections_exist() {
     let mut problems = Vec::new();
-    // Many pages name the same command: each is asked for once.
+    // Many pages mention the same command, so check each only once.
     let mut calls: BTreeMap<String, String> = BTreeMap::new();
     for page in pages(&[&EXECUTED_PAGES[..], &CHECKED_PAGES[..]].concat()) {
         for block in page.blocks().iter().filter(|block| block.directive == Directive::NotRun) {
@@ -226,7 +228,7 @@ fn referenced_commands_files_and_sections_exist() {
     assert_no_problems(&problems);
 }
 
-/// The help of a command and of all below it, each with its name.
+/// Returns the name and help text of a command and of all its subcommands.
 fn help(command: &[String]) -> Vec<(String, String)> {
     let output = Command::new(FEN).args(command).arg("--help").output().unwrap();
     let text = String::from_utf8(output.stdout).unwrap();
@@ -238,7 +240,7 @@ fn help(command: &[String]) -> Vec<(String, String)> {
     all
 }
 
-/// The private words of a text; paths in the sources and links may have them.
+/// Finds jargon in a text. Source paths and links are exempt.
 fn find_jargon(text: &str) -> Vec<String> {
     let mut problems = Vec::new();
     for line in text.lines() {

@@ -1,4 +1,4 @@
-//! `fen exec` through its pipes.
+//! Tests `fen exec` through its standard input and output.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -7,7 +7,7 @@ use crate::fen;
 use fen::{Session, code, err, out, run, text};
 use serde_json::{Value, json};
 
-/// The statuses of a reply.
+/// Returns the statuses in a reply.
 fn statuses(reply: &Value) -> Vec<&str> {
     let results = reply["results"].as_array().expect("results");
     results.iter().map(|result| result["status"].as_str().expect("a status")).collect()
@@ -309,7 +309,8 @@ fn loan_lifecycle_from_product_to_repayment() {
     assert_eq!(session.finish(), 0);
 }
 
-/// Who has nothing left can be closed; then no deposit, no receivable and no loan that was repaid begins anew for him.
+/// A customer with nothing outstanding can be closed. After that, no deposit or receivable can be opened for
+/// them, and no repaid loan can be reopened.
 #[test]
 fn closed_customer_cannot_start_new_business() {
     let mut session = Session::start(&[]);

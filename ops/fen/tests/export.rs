@@ -1,4 +1,4 @@
-//! `fen export` and `fen archive` as an operator uses them.
+//! Tests `fen export` and `fen archive` from an operator's perspective.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -8,7 +8,7 @@ use fen::{code, err, out, run, text};
 use std::fs;
 use std::path::Path;
 
-/// Books with 70,000 transfers of their own number, so that one segment is sealed.
+/// Creates a ledger with 70,000 transfers, enough to seal one segment. Each amount equals the transfer's id.
 fn create_ledger(data: &Path) {
     let mut lines = vec![
         r#"{"op":"create_accounts","events":[{"id":1,"ledger":156,"code":1},{"id":2,"ledger":156,"code":1}]}"#
@@ -27,7 +27,7 @@ fn create_ledger(data: &Path) {
     assert_eq!(code(&output), 0, "{}", err(&output));
 }
 
-/// The amounts of an export, in its order.
+/// Returns the amounts in an export, in order.
 fn amounts(arguments: &[&str]) -> Vec<u64> {
     let arguments: Vec<&str> = ["export"].iter().chain(arguments).copied().collect();
     let output = run(&arguments, b"");
@@ -71,7 +71,7 @@ fn export_applies_filters_and_reads_the_archive() {
     assert_eq!(amounts(&["--data", text(&data)]), all);
     assert_eq!(code(&run(&["verify", "--data", text(&data)], b"")), 0);
 
-    // The archive is away: what was in it is named, the rest is written.
+    // With the archive unavailable, its segments are reported as missing and the rest is exported.
     fs::rename(&cold, directory.path().join("elsewhere")).unwrap();
     let output = run(&["export", "--data", text(&data)], b"");
     assert_eq!(code(&output), 1);

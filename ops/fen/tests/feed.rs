@@ -1,4 +1,4 @@
-//! `fen feed`, `fen turnover` and `fen trial-balance --as-of` on one small ledger.
+//! Tests `fen feed`, `fen turnover` and `fen trial-balance --as-of` on one small ledger.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -97,7 +97,7 @@ fn follower_receives_writes_from_other_processes() {
     let mut next = || serde_json::from_str::<Value>(&feed_lines.next().unwrap().unwrap()).unwrap();
     let before: Vec<Value> = (0..7).map(|_| next()).collect();
     assert_eq!(before[6]["change"], json!("transfer"));
-    // The follower may just be looking: the writer retries.
+    // The follower may currently hold the lock, so the writer retries.
     let account = br#"{"op":"create_accounts","events":[{"id":77,"ledger":156,"code":1}]}"#;
     let deadline = Instant::now() + Duration::from_mins(1);
     while code(&run(&["exec", "--data", text(data)], account)) != 0 {
@@ -108,7 +108,7 @@ fn follower_receives_writes_from_other_processes() {
     assert_eq!(follower.wait().unwrap().code(), Some(0), "the limit is reached");
 }
 
-/// What a reader of the feed knows of an account, a loan's or a bank's.
+/// The state of an account, including loan and bank accounts, as reconstructed from the feed.
 #[derive(Default, PartialEq, Debug)]
 struct RebuiltAccount {
     debits: u128,
@@ -196,7 +196,8 @@ fn ledger_rebuilt_from_the_feed_has_the_same_balances() {
     let debits: u128 = found["lines"].as_array().unwrap().iter().map(|line| amount(&line["debits"])).sum();
     assert_eq!(debits, rebuilt.values().map(|rebuilt_account| rebuilt_account.debits).sum::<u128>());
 
-    // From behind any line the rest, and a product's own part of it.
+    // Resuming after any line yields the remaining lines, and a product filter yields only that product's
+    // changes.
     for (index, line) in all.iter().enumerate() {
         let from = line["position"].as_str().unwrap();
         assert_eq!(lines(&run_on(data, &["feed", "--from", from]).1), all[index + 1..], "from {from}");

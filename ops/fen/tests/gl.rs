@@ -1,4 +1,5 @@
-//! The general ledger as an accountant uses it: December is closed from the command line, and exports agree with it.
+//! Tests the general ledger from an accountant's perspective: December is closed from the command line, and
+//! exports agree with the result.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -8,7 +9,7 @@ use fen::{code, err, out, run, text};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 
-/// A folder with books and the example's chart.
+/// A directory with a ledger that uses the example chart.
 struct Bank {
     directory: tempfile::TempDir,
 }
@@ -18,7 +19,8 @@ fn example(name: &str) -> PathBuf {
 }
 
 impl Bank {
-    /// Its December: capital, deposits, two loans, one of which is late, a fee and salaries; all days closed.
+    /// Creates the bank's December: capital, deposits, two loans (one overdue), a fee and salaries, with all
+    /// days closed.
     fn new() -> Self {
         let bank = Self { directory: tempfile::tempdir().unwrap() };
         bank.run_ok(&["product", text(&example("products/consumer-loan.toml"))]);
@@ -57,7 +59,7 @@ impl Bank {
         stdout
     }
 
-    /// A command of `fen gl` with the example's chart.
+    /// Runs a `fen gl` command with the example chart.
     fn gl(&self, command: &[&str]) -> String {
         let chart = example("gl/small-bank.toml");
         self.run_ok(&[&["gl"], command, &["--chart", text(&chart)]].concat())
@@ -67,7 +69,7 @@ impl Bank {
         serde_json::from_str(&self.gl(&[command, &["--json"]].concat())).unwrap()
     }
 
-    /// A table of an export.
+    /// Returns the rows of an export.
     fn table(&self, kind: &[&str]) -> Vec<std::collections::HashMap<String, String>> {
         let table = self.run_ok(&[&["export", "--what"], kind].concat());
         let mut reader = csv::Reader::from_reader(table.as_bytes());
@@ -75,7 +77,7 @@ impl Bank {
     }
 }
 
-/// The balance of an account of the chart, in minor units.
+/// Returns the balance of an account of the chart, in minor units.
 fn balance(sheet: &Value, number: &str) -> i128 {
     let lines = sheet["sheets"][0]["figures"].as_array().unwrap();
     let found = lines.iter().find(|line| line["account"] == number);

@@ -1,4 +1,4 @@
-//! `fen import` of a small bank's files, made up here, with everything that real ones have.
+//! Tests `fen import` with synthetic files of a small bank that have all the quirks of real ones.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -64,7 +64,8 @@ rounding = "0.05"
 
 const HEAD: &str = "Nr;Datum;Konto;Währung;Text;Soll;Haben;Saldo\r\n";
 
-/// Two accounts; account A's second day stands in the wrong order, B's last row breaks, one balance is rounded.
+/// Rows for two accounts. Account A's second day is out of order, B's last balance is inconsistent, and one
+/// balance is rounded.
 const ROWS: &str = "1;02.01.2024;A;EUR;Einzahlung;;1.000,00;1.000,00\r\n\
     2;02.01.2024;B;CZK;Einzahlung;;50;50,00\r\n\
     3;03.01.2024;A;EUR;\"Gebühr\";2,50;;1.097,50\r\n\
@@ -74,7 +75,7 @@ const ROWS: &str = "1;02.01.2024;A;EUR;Einzahlung;;1.000,00;1.000,00\r\n\
     7;05.01.2024;B;CZK;Auszahlung;1,00;;-35,00\r\n\
     8;05.01.2024;A;EUR;Einzahlung;;5,00;\r\n";
 
-/// A directory with a mapping and a file in latin-1.
+/// A directory with a mapping and a Latin-1 file.
 struct Bank {
     directory: TempDir,
 }
@@ -97,14 +98,14 @@ impl Bank {
         fs::write(self.path(name), latin).unwrap();
     }
 
-    /// The arguments of an import into `books`.
+    /// Returns the arguments for an import into `books`.
     fn arguments(&self, books: &str) -> Vec<String> {
         let path = |name: &str| text(&self.path(name)).to_owned();
         let base_arguments = ["import", "--json", "--map"].map(str::to_owned);
         base_arguments.into_iter().chain([path("map.toml"), "--data".into(), path(books), path("bank.csv")]).collect()
     }
 
-    /// Imports and gives the summary.
+    /// Runs an import and returns its summary.
     fn import(&self, books: &str, extra_arguments: &[&str]) -> Value {
         let arguments = self.arguments(books);
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).chain(extra_arguments.iter().copied()).collect();
@@ -113,7 +114,7 @@ impl Bank {
         serde_json::from_str(&out(&output)).unwrap()
     }
 
-    /// Imports what ends with this exit code and a summary.
+    /// Runs an import that must exit with this code, and returns its summary.
     fn import_with_exit_code(&self, books: &str, exit: i32) -> Value {
         let arguments = self.arguments(books);
         let output = run(&arguments.iter().map(String::as_str).collect::<Vec<_>>(), b"");
@@ -121,7 +122,7 @@ impl Bank {
         serde_json::from_str(&out(&output)).unwrap()
     }
 
-    /// Imports what must fail; gives the exit code and what was said.
+    /// Runs an import that must fail, and returns the exit code and standard error.
     fn import_failure(&self) -> (i32, String) {
         let arguments = self.arguments("books");
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
@@ -157,7 +158,8 @@ fn rows_are_posted_in_order_and_differences_are_reported() {
     );
 }
 
-/// The same rows into a ledger and into a cluster with two shards, twice: the same figures, nothing posted again.
+/// Importing the same rows into a local ledger and a two-shard cluster gives the same totals, and a second
+/// import posts nothing.
 #[test]
 fn cluster_import_matches_local_import() {
     let bank = Bank::new(ROWS);

@@ -1,4 +1,4 @@
-//! `fen import` of what `fen export` wrote: the new books have every balance of the old ones.
+//! Tests `fen import` of `fen export` output: the new ledger has the same balances as the old one.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -16,7 +16,8 @@ fn exec(data: &Path, commands: &[Value]) -> Vec<Value> {
     out(&output).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-/// A payment, a reservation that was posted in part, one that was voided, one that is open, and a loan.
+/// Creates a ledger with a payment, a loan and three reservations: one partially posted, one voided and one
+/// open.
 fn create_ledger(data: &Path) {
     let transfer = |id: u32, amount: u32, extra_fields: Value| {
         let mut transfer = json!({"id": id.to_string(), "debit_account_id": "1", "credit_account_id": "2",
@@ -86,14 +87,15 @@ fn exported_ledger_round_trips() {
     assert_eq!(timestamps(&new), timestamps(&old));
 }
 
-/// What a command answers about books, as JSON.
+/// Runs a command against a ledger and returns its JSON output.
 fn query_json(data: &Path, arguments: &[&str]) -> Value {
     let output = run(&[arguments, &["--json", "--data", text(data)]].concat(), b"");
     assert_eq!(code(&output), 0, "{arguments:?}: {}", err(&output));
     serde_json::from_str(&out(&output)).unwrap()
 }
 
-/// A book whose loans are in arrears, repaid early, charged and spread anew; with a limit, and a reservation that lapses.
+/// Creates a ledger with loans that are in arrears, prepaid, charged and rescheduled, plus a limit and an
+/// expiring reservation.
 fn create_busy_ledger(data: &Path) {
     create_ledger(data);
     let event = |op: &str, id: u32, loan: u32, on: &str, extra_fields: Value| {
@@ -111,7 +113,7 @@ fn create_busy_ledger(data: &Path) {
                 {"id": "20", "debit_account_id": "3", "credit_account_id": "1", "amount": "8000", "ledger": 156, "code": 9},
                 {"id": "21", "debit_account_id": "2", "credit_account_id": "1", "amount": "77", "ledger": 156, "code": 9,
                  "flags": ["pending"], "timeout": 900_000_000},
-                // The second needs the money of the first.
+                // The second transfer depends on the funds from the first.
                 {"id": "23", "debit_account_id": "1", "credit_account_id": "3", "amount": "2000", "ledger": 156, "code": 9},
                 {"id": "24", "debit_account_id": "3", "credit_account_id": "1", "amount": "2500", "ledger": 156, "code": 9}]}),
             json!({"op": "set_limits", "events": [{"account_id": "3", "limit": "8500"}]}),
@@ -145,10 +147,10 @@ fn create_busy_ledger(data: &Path) {
     }
 }
 
-/// A reservation's id and amount, and the second in which it lapses.
+/// A reservation's id, amount and expiry time in seconds.
 type Reservation = (Value, Value, u64);
 
-/// Limits, and reservations with the second in which they lapse.
+/// Returns the limits, and the reservations with their expiry times in seconds.
 fn positions(data: &Path) -> Vec<(Value, Vec<Reservation>)> {
     let reply = &exec(data, &[json!({"op": "lookup_positions", "ids": ["1", "2", "3"]})])[0];
     let pending = |pending: &Value| {
@@ -199,14 +201,14 @@ fn full_bank_export_round_trips() {
         (&again["accounts"], &again["transfers"], &again["loan_events"]),
         (&json!(0), &json!(0), &json!(0))
     );
-    // Both go on alike.
+    // Both ledgers continue identically.
     for data in [&old, &new] {
         exec(data, &[json!({"op": "day_end", "through": "2026-10-01"})]);
     }
     assert_eq!(query_json(&new, &["loan", "6"]), query_json(&old, &["loan", "6"]));
 }
 
-/// Loans in every state that there is, of several products: each is paid out to an account of its own.
+/// Creates loans of several products in every possible state, each disbursed to its own account.
 fn create_loans_in_every_state(data: &Path) {
     const LOANS: u32 = 36;
     let mut id = 100_000;
@@ -322,7 +324,7 @@ fn loans_in_every_state_import_into_an_empty_ledger() {
     assert_eq!(query_json(&new, &["trial-balance"])["lines"], query_json(&old, &["trial-balance"])["lines"]);
 }
 
-/// Savings, a rule whose rest is paid back, and a receivable that the bank has bought.
+/// Covers savings, a spending rule whose remainder is paid back, and a receivable that the bank has bought.
 #[test]
 fn automatic_postings_are_reproduced_after_import() {
     let directory = tempfile::tempdir().unwrap();

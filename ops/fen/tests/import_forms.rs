@@ -1,5 +1,5 @@
-//! `fen import` of files as banks, Windows and spreadsheets really write them: each gives the bank's own balance, or is
-//! refused with the cause, and never gives another one.
+//! Tests `fen import` with files as banks, Windows and spreadsheets really write them. Each must either
+//! reproduce the bank's own balance or be rejected with the cause, and never produce a different balance.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -11,15 +11,15 @@ use std::fs;
 use std::path::PathBuf;
 use tempfile::TempDir;
 
-/// What all mappings here have at their end.
+/// The common suffix of all mappings in this file.
 const MAPPING_SUFFIX: &str = "[[contra]]\nname = \"others\"\nnumber = 1\ncode = 100\n[[code]]\nnumber = 1\n";
 
-/// Books, and files to import.
+/// A temporary ledger and the files to import into it.
 struct ImportFixture {
     directory: TempDir,
 }
 
-/// What an import said.
+/// The output of an import.
 struct ImportOutput {
     exit: i32,
     summary: Value,
@@ -35,7 +35,7 @@ impl ImportFixture {
         self.directory.path().join(name)
     }
 
-    /// Imports files of one mapping.
+    /// Imports files with one mapping.
     fn import(&self, map: &str, files: &[&[u8]]) -> ImportOutput {
         fs::write(self.path("map.toml"), format!("namespace = \"forms\"\n{map}{MAPPING_SUFFIX}")).unwrap();
         let names: Vec<PathBuf> =
@@ -57,7 +57,7 @@ impl ImportFixture {
         serde_json::from_str(&out(&output)).unwrap()
     }
 
-    /// What moved an account, in the order of the books: minor units, code, and the day.
+    /// Returns an account's movements in ledger order, as minor units, code and day.
     fn movements(&self, account: u64) -> Vec<(i64, u64, u64)> {
         let filter =
             json!({"account_id": account.to_string(), "debits": true, "credits": true, "limit": 100});
@@ -186,7 +186,7 @@ fn statement_imports_identically_in_every_encoding() {
     assert_eq!(fixture.amounts(7), [-1_550, 125_000]);
 }
 
-/// Amounts as `-1.234,50`, stated.
+/// Returns a mapping that explicitly specifies amounts like `-1.234,50`.
 fn decimal_comma_map() -> String {
     SIGNED.replace("decimals = 2\n", "decimals = 2\ndecimal = \",\"\nthousands = \".\"\n")
 }
@@ -204,7 +204,8 @@ fn resaved_rows_are_recognized_as_duplicates() {
         let imported = fixture.import(&map, &[resaved.as_bytes()]);
         assert_eq!((imported.exit, &imported.summary["present"]), (0, &json!(2)), "{resaved}: {}", imported.errors);
     }
-    // Without stated signs, amounts are named with a point: what is there under the file's own text is found.
+    // Without explicit separators, keys use amounts with a decimal point, but rows stored under the file's
+    // original text are still found.
     let imported = fixture.import(SIGNED, &[rows.as_bytes()]);
     assert_eq!((imported.exit, &imported.summary["present"]), (0, &json!(2)), "{}", imported.errors);
     assert_eq!(fixture.amounts(7), [-123_450, 200]);
@@ -212,7 +213,7 @@ fn resaved_rows_are_recognized_as_duplicates() {
 
 #[test]
 fn rows_imported_as_latin_1_are_found_by_their_old_key() {
-    // The first import reads UTF-8 as ISO 8859-1, as releases did where the mapping said so.
+    // The first import reads UTF-8 as ISO 8859-1, as earlier releases did if the mapping specified it.
     let rows = "date;account;text;amount\n03.03.2025;7;Bäcker Groß à;-1,50\n04.03.2025;7;5 €;2,00\n";
     let mojibake: String = rows.bytes().map(char::from).collect();
     let fixture = ImportFixture::new();
@@ -259,7 +260,8 @@ fn loan_import_is_idempotent() {
          paid_out_on = \"since\"\nprincipal = \"amount\"\npaid = \"paid\"\n[contra]\nname = \"taken over\"\nnumber = 9\ncode = 110\n",
     )
     .unwrap();
-    // One has paid its first instalment, one nothing; the file is read by names that are spelt otherwise.
+    // One loan has paid its first instalment and the other nothing. The mapping spells the column names
+    // differently from the file.
     fs::write(&file, "\u{feff}loan_id;account;since;amount;paid\r\n5.0;71;10.01.2026;900,00;309,00\r\n6;72;10.01.2026;900,00;0\r\n")
         .unwrap();
     let import = || {
@@ -353,7 +355,7 @@ fn past_rows_import_into_an_active_ledger() {
         "{}",
         imported.errors
     );
-    // Behind the last entry of the books, and then on their own day.
+    // Earlier rows are posted after the ledger's last entry; later rows are posted on their own day.
     assert_eq!(fixture.movements(8), [(50_000, 1, 20_437), (-4_500, 1, 20_437), (-500, 1, 20_438)]);
     for file in [other, one] {
         let reimported = fixture.import(&limited, &[file.as_bytes()]);
@@ -364,7 +366,7 @@ fn past_rows_import_into_an_active_ledger() {
     assert_eq!(combined.import(&limited, &[one.as_bytes(), other.as_bytes()]).summary["late"], json!(0));
     assert_eq!(combined.movements(8), [(50_000, 1, 20_423), (-4_500, 1, 20_432), (-500, 1, 20_438)]);
 
-    // Books with a payment of today: the past goes in behind it.
+    // In a ledger with a payment from today, past rows are posted after it.
     let fixture = ImportFixture::new();
     let accounts = json!([{"id": "1", "ledger": 978, "code": 1}, {"id": "2", "ledger": 978, "code": 1}]);
     fixture.exec(&json!({"op": "create_accounts", "events": accounts}));
@@ -398,7 +400,7 @@ fn guessed_mapping_imports_the_file() {
     assert_eq!((&summary["posted"], &summary["balances"]["agree"]), (&json!(2), &json!(2)));
 }
 
-/// Rows known by the bank's own number, which has zeros in front.
+/// A mapping that identifies rows by the bank's own number, which has leading zeros.
 const NUMBERED: &str = "key = [\"number\"]\n[ledger]\nnumber = 978\n[date]\ncolumn = \"date\"\nformat = \"%Y-%m-%d\"\n[amount]\n\
     column = \"amount\"\ndecimals = 2\n[account]\ncolumn = \"account\"\nid = \"derived\"\ncode = 1\n";
 
@@ -412,7 +414,7 @@ fn stripped_leading_zeros_do_not_create_new_rows() {
         assert_eq!(fixture.import(NUMBERED, &[first.as_bytes()]).summary["posted"], json!(2));
         let imported = fixture.import(NUMBERED, &[second.as_bytes()]);
         assert_eq!((imported.exit, &imported.summary["present"]), (0, &json!(2)), "{second}: {}", imported.errors);
-        // A row that is new is posted, to the account that is there.
+        // A new row is posted to the existing account.
         let imported = fixture.import(NUMBERED, &[format!("{saved}{later}").as_bytes()]);
         assert_eq!(
             (&imported.summary["posted"], &imported.summary["present"]),
@@ -437,7 +439,7 @@ fn rejected_row_is_posted_once_its_cause_is_fixed() {
     let fixture = ImportFixture::new();
     let rows =
         "id,account,date,credit,debit\n1,7,2026-03-02,10.00,\n2,8,2026-03-02,,25.00\n3,8,2026-03-03,5.00,\n";
-    // Account 8 is there, and has no overdraft.
+    // Account 8 exists and has no overdraft.
     let account = json!({"id": 8, "ledger": 840, "code": 1, "flags": ["debits_must_not_exceed_credits"]});
     fixture.exec(&json!({"op": "create_accounts", "events": [account]}));
     for _attempt in 0..3 {
@@ -510,7 +512,7 @@ fn uncertain_guesses_are_flagged() {
     );
     assert!(map.contains("credit = [\"Credit\"]\ndebit = [\"Debit\"]"), "{map}");
     assert!(map.contains("when = { \"Type\" = [\"Neutral\"] }"), "{map}");
-    // The direction stands in a column without a name, and the accounts are those of others.
+    // The direction is in an unnamed column, and the accounts belong to counterparties.
     let (map, warnings) = guess(
         "Buchungstag;Empfänger;IBAN;Umsatz; \n02.03.2026;Vermieter;DE89370400440532013000;650,00;S\n15.03.2026;Firma;DE02120300000000202051;2100,50;H\n",
     );
@@ -550,7 +552,7 @@ fn a_pipe_is_read_as_a_file() {
     assert_eq!((code(&piped), &imported["present"]), (0, &json!(1)), "{}", err(&piped));
 }
 
-/// A row's cells between commas, as the bank has them and as a spreadsheet saves them.
+/// Pairs of comma-separated cells: as the bank writes them, and as a spreadsheet saves them.
 const RESAVED_CELLS: &[(&str, &str)] = &[
     ("2026-03-02,\"Rent\r\nMarch\"", "2026-03-02,\"Rent\nMarch\""),
     ("2026-03-02,02.03.26", "2026-03-02,02.03.2026"),

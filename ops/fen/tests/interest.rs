@@ -1,4 +1,4 @@
-//! `fen interest` through its pipes. The arithmetic is tested where it lives; here is the edge.
+//! Tests the input and output of `fen interest`. The arithmetic is tested in its own crate.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -17,7 +17,7 @@ fn postings_are_one_object_with_amounts_as_strings() {
     let output = run(&["interest"], TERMS.as_bytes());
     assert_eq!(code(&output), 0, "{}", err(&output));
     let earned: Value = serde_json::from_str(&out(&output)).unwrap();
-    // 75 days; 20 days and 72 days of the rest; 10 days.
+    // The periods are 75 days; 20 days, then 72 days on the reduced balance; and 10 days.
     assert_eq!(
         earned,
         json!({

@@ -1,5 +1,5 @@
-//! What `fen` of released versions promised: its commands and flags, its books and backups, and what they answer. `compat/`
-//! has it; how it was made stands in compat/README.md.
+//! Compatibility with released versions of `fen`: their commands and flags, their ledgers and backups, and
+//! the responses to queries. The fixtures are in `compat/`; compat/README.md describes how they were made.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use tempfile::TempDir;
 
-/// The folder of each release.
+/// Returns the directory of each release.
 fn releases() -> Vec<PathBuf> {
     let compat_dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat");
     let directories = std::fs::read_dir(compat_dir).unwrap().map(|entry| entry.unwrap().path());
@@ -39,11 +39,11 @@ fn unpacked(release: &Path, name: &str) -> TempDir {
     directory
 }
 
-/// Who asks, where the nodes know people: the name of a file with a token.
+/// The token file of the caller, for nodes that authenticate users.
 const AUDITOR: &str = "people/auditor-1";
 
-/// Asks what was asked when the books were kept, and compares. `place` says where the books are now; questions about
-/// payment files and the audit's are asked where `files` has them.
+/// Replays the queries recorded with a release and compares the responses. `location` holds the arguments
+/// that locate the ledger. Queries about payment files and the audit trail run only if `files` is given.
 fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str], files: Option<&str>) {
     let recorded = std::fs::read_to_string(release.join(name).with_extension("txt")).unwrap();
     let mut mismatches = Vec::new();
@@ -71,7 +71,7 @@ fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str
             .unwrap();
         let input: Vec<&str> = input.iter().map(|line| &line[2..]).collect();
         let input = input.join("\n") + "\n";
-        // What reads no input closes it; that is its right.
+        // A command that reads no input may close the pipe.
         drop(child.stdin.take().unwrap().write_all(input.as_bytes()));
         let output = child.wait_with_output().unwrap();
         let current = String::from_utf8(output.stdout).unwrap() + &String::from_utf8_lossy(&output.stderr);
@@ -83,7 +83,7 @@ fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str
 #[test]
 fn no_released_command_or_flag_is_removed() {
     let current = commands::list_all();
-    // `cargo xtask keep` begins a release's folder so.
+    // `cargo xtask keep` uses this to initialise a release's directory.
     if let Some(directory) = std::env::var_os("FEN_KEEP") {
         let lines: Vec<String> = current.iter().cloned().collect();
         std::fs::write(Path::new(&directory).join("commands.txt"), lines.join("\n") + "\n").unwrap();
@@ -103,7 +103,7 @@ fn released_ledger_opens_and_responds_unchanged() {
     }
 }
 
-/// `fen dev`, stopped in order when it goes.
+/// A `fen dev` process that is stopped gracefully on drop.
 struct Dev(Child);
 
 impl Drop for Dev {
@@ -117,7 +117,7 @@ impl Drop for Dev {
 
 #[test]
 fn released_cluster_starts_and_responds_unchanged() {
-    // Its members know each other by these ports.
+    // The cluster's nodes are configured with these ports.
     const PORT: &str = "21611";
     for release in releases() {
         let directory = unpacked(&release, "cluster");
@@ -135,7 +135,7 @@ fn released_cluster_starts_and_responds_unchanged() {
     }
 }
 
-/// The last moment that the logs beside a backup reach, where there are some.
+/// Returns the latest point in time covered by a backup's archived logs, if it has any.
 fn latest_restore_point(nodes: &Nodes) -> Option<String> {
     let archive = nodes.directory().join("archive");
     archive.exists().then(|| {

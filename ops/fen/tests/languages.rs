@@ -1,9 +1,10 @@
-//! What a clerk in China reads: help, answers, tables, refusals; and that programs read what they always read.
+//! Tests the Chinese help, output, tables and rejections that bank staff read, and that machine-readable
+//! output is unchanged.
 
 use crate::fen::{code, err, out, text};
 use std::process::Output;
 
-/// `fen` on a desk whose locale is Chinese.
+/// Runs `fen` in a Chinese locale.
 struct Workstation {
     directory: tempfile::TempDir,
 }
@@ -23,7 +24,7 @@ impl Workstation {
     }
 }
 
-/// Words of the usual letters that are no commands, options, placeholders or codes.
+/// Returns the Latin-script words that are not commands, options, placeholders or codes.
 fn english_words(text_output: &str) -> Vec<&str> {
     let is_word = |word: &&str| word.len() > 2 && word.chars().all(|character| character.is_ascii_lowercase());
     let prose = text_output.lines().map(|line| line.split("fen ").next().unwrap_or_default());

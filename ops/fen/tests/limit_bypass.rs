@@ -1,4 +1,5 @@
-//! What people try who want to move more than they may: by what is agreed on an account instead of a payment, under another name, bit by bit.
+//! Attempts to bypass amount limits: through account agreements instead of payments, under another name, or
+//! in small increments.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -12,7 +13,8 @@ use fen_book::batches::{BatchOrder, BatchProgress, Next};
 
 const PRODUCTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/deposits");
 
-/// A teller and a loan officer who move 50.00 alone, and one of each who may move anything.
+/// Creates a bank with a teller and a loan officer limited to 50.00 without approval, and an unlimited one of
+/// each.
 async fn bank() -> Bank {
     let mut bank = Bank::open();
     for name in ["current.toml", "savings.toml"] {
@@ -53,7 +55,7 @@ async fn sweep_to_another_customer_counts_as_unlimited_payment() {
     let agreed = bank.fen("anna", &["deposit", "sweep", &own, "--to", &saved, "--ceiling", "0.00"]);
     assert!(agreed.contains("At the end of each day"), "a customer's own accounts: {agreed}");
     let sweep = ["deposit", "sweep", "1001", "--to", "1002", "--ceiling", "0.00"];
-    // Who may not pay at all does not pay so.
+    // A user who may not make payments cannot make them through a sweep.
     assert!(bank.fen("li", &sweep).contains("create_transfers: person/li lacks the role"));
     let proposed = bank.fen("anna", &sweep);
     assert!(proposed.contains("alone, 50.00 CNY") && proposed.contains("it waits as proposal 1"), "{proposed}");
@@ -73,7 +75,7 @@ async fn rule_remainder_to_another_customer_needs_approval() {
     assert!(proposed.contains("it waits as proposal 1"), "{proposed}");
     let proposals = bank.fen("he", &["proposals"]);
     assert!(proposals.contains("until 2026-03-31, then the rest goes to account 1002"), "{proposals}");
-    // Who releases it lets any amount go.
+    // Approving the rule authorises a payment of any amount.
     assert!(bank.fen("li", &["approve", "1"]).contains("does not reach so far, only 50.00 CNY"));
     let set = bank.fen("he", &["rule", "set", "1001", "--payment-max", "10.00"]);
     assert!(!set.contains("waits"), "a rule that only forbids needs nobody else: {set}");
@@ -100,7 +102,7 @@ async fn posting_another_users_reservation_is_subject_to_the_limit() {
     assert!(proposed.contains("it waits as proposal 1"), "{proposed}");
     assert!(bank.fen("bo", &["approve", "1"]).contains("created"));
     assert!(bank.fen("bo", &["account", "1001"]).contains("899,940.00"));
-    // What is released stays where it is.
+    // Voiding a reservation moves no money.
     bank.fen("bo", &["reserve", "1001", "1002", "60.00", "--id", "502"]);
     assert!(!bank.fen("anna", &["void", "502"]).contains("waits"));
 }
@@ -122,11 +124,11 @@ async fn proposal_stays_open_after_approver_exceeds_limit() {
     let bank = bank().await;
     assert!(bank.fen("anna", &["pay", "1001", "1002", "60.00"]).contains("it waits as proposal 1"));
     assert!(bank.fen("cy", &["pay", "1001", "1002", "50.00"]).contains("Paid 50.00"));
-    // With it she would have moved 110.00 today.
+    // Approving this would bring the teller's total for today to 110.00.
     let over_limit = bank.fen("cy", &["approve", "1"]);
     assert!(over_limit.contains("does not reach so far, only 100.00 CNY a day"), "{over_limit}");
     assert!(bank.fen("bo", &["approve", "1"]).contains("created"));
-    // How much is due the books alone know: thousands.
+    // Only the ledger knows the amount due, which is in the thousands.
     bank.fen("op", &["day-end", "run", "--through", "2026-06-02"]);
     let due = bank.fen("anna", &["loan", "repay", "17", "due"]);
     assert!(due.contains("it waits as proposal 2"), "{due}");
@@ -146,7 +148,7 @@ async fn file_above_submitter_limit_needs_approval() {
             "id,act,debit_account,credit_account,creditor_name,amount,currency\nS-1,transfer,1001,1002,Payee,{amount},CNY\n"
         )
     };
-    // There are no rules that would have it wait.
+    // No submission rules require approval here.
     bank.write("large.csv", &file("60.00"));
     let submitted = bank.fen("sub", &["batch", "submit", "large.csv"]);
     assert!(submitted.contains("awaits release"), "{submitted}");
@@ -154,7 +156,7 @@ async fn file_above_submitter_limit_needs_approval() {
     assert!(!paid(), "nobody has released it");
     let is_id = |word: &&str| word.len() == 32 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
     let id = submitted.split_whitespace().find(is_id).unwrap();
-    // Who closes days hears which files are due, and nothing of what is in them.
+    // A user who closes days sees which files are due, but not their content.
     let page = bank.page("op", &format!("/console/files/{id}/answer.csv"));
     assert!(page.contains("person/op lacks the role"), "{page}");
     let released = bank.fen("rel", &["batch", "release", id]);
@@ -163,7 +165,7 @@ async fn file_above_submitter_limit_needs_approval() {
     bank.write("standing.csv", &file("60.00"));
     let standing = bank.fen("sub", &["batch", "standing", "give", "standing.csv", "--every", "month"]);
     assert!(standing.contains("more than person/sub may move alone"), "{standing}");
-    // Many small ones come to no more on one day.
+    // Several small files cannot exceed the daily limit together.
     let submitted = [("P-1", "60.01"), ("P-2", "40.02"), ("P-3", "39.99")].map(|(name, amount)| {
         bank.write("part.csv", &file(amount).replace("S-1", name));
         bank.fen("tom", &["batch", "submit", "part.csv", "--message-id", name])
@@ -179,7 +181,7 @@ async fn file_above_submitter_limit_needs_approval() {
     assert_eq!(created.each_ref().map(is_rejected), [false, true, false], "{created:?}");
 }
 
-/// Payments that others asked for are made, whatever a teller for another currency says of them.
+/// A teller for another currency cannot block payments that other users submitted.
 #[tokio::test(flavor = "multi_thread")]
 async fn scoped_teller_cannot_block_files_in_other_currencies() {
     let bank = bank().await;

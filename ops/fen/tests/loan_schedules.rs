@@ -1,12 +1,12 @@
-//! A loan in the books falls due as `fen schedule` says, whatever its terms: the same words mean the same on both
-//! sides.
+//! A booked loan falls due exactly as `fen schedule` calculates, for all terms: both interpret each term the
+//! same way.
 
 use crate::fen;
 
 use fen::{code, err, out, run};
 use serde_json::{Map, Value, json};
 
-/// Every combination of these with every other; each a product of its own.
+/// Term values to combine. Each combination becomes a separate product.
 const TERM_CHOICES: &[(&str, &[&str])] = &[
     ("amortisation", &["equal_instalment", "equal_principal", "interest_only", "bullet"]),
     ("interest", &["declining", "flat"]),
@@ -14,7 +14,7 @@ const TERM_CHOICES: &[(&str, &[&str])] = &[
     ("day_count", &["act/365", "act/act", "30/360"]),
 ];
 
-/// What is added to a combination, in turn.
+/// Extra terms that are added to the combinations in rotation.
 fn extras() -> [Value; 4] {
     [
         json!({}),
@@ -49,7 +49,7 @@ fn combinations() -> Vec<Map<String, Value>> {
     combinations
 }
 
-/// Due day, principal and interest of every row, in minor units.
+/// Returns the due date, principal and interest of every scheduled row, in minor units.
 fn planned(combination: &Map<String, Value>) -> Vec<(String, String, String)> {
     let mut terms = combination.clone();
     terms.insert("principal".into(), json!("12345.67"));

@@ -1,4 +1,4 @@
-//! Loans through `fen exec`, as a program would drive them.
+//! Tests loans through `fen exec`, as a program would drive them.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -115,7 +115,7 @@ fn loans_survive_a_restart() {
     assert_eq!(session.finish(), 0);
 }
 
-/// A product of `ops/examples/products`, as a command.
+/// Returns the command that registers a product from `ops/examples/products`.
 fn example(name: &str) -> Value {
     let path = format!("{}/../examples/products/{name}.toml", env!("CARGO_MANIFEST_DIR"));
     let product: toml::Table = std::fs::read_to_string(path).unwrap().parse().unwrap();
@@ -150,7 +150,7 @@ fn product_files_are_validated_and_registered() {
     }
 }
 
-/// The totals of a loan's rows: due day, principal, interest.
+/// Returns the due date, principal and interest of each of a loan's rows.
 fn rows(loan: &Value) -> Vec<(String, i64, i64)> {
     let amount = |row: &Value, part: &str| row["due"][part].as_str().unwrap().parse().unwrap();
     let text = |row: &Value| row["due_on"].as_str().unwrap().to_owned();
@@ -158,7 +158,7 @@ fn rows(loan: &Value) -> Vec<(String, i64, i64)> {
     rows.map(|row| (text(row), amount(row, "principal"), amount(row, "interest"))).collect()
 }
 
-/// Lends by an example product, and looks the loan up.
+/// Disburses a loan under an example product and looks it up.
 fn disburse_example(name: &str, amount: &str, on: &str, terms: &Value) -> (Session, Value) {
     let mut session = Session::start(&[]);
     let account = json!({"op": "create_accounts", "events": [{"id": "1", "ledger": 156, "code": 1}]});

@@ -1,5 +1,5 @@
-//! A cluster grows from one node to three and to five, loses a node, and moves a shard, under load, by commands that
-//! are killed on the way. Every payment that was answered is there once, and none is there twice.
+//! Under load, a cluster grows from one node to three and five, loses a node and moves a shard, with commands
+//! that are killed partway. Every acknowledged payment must exist exactly once.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -33,7 +33,7 @@ fn client(endpoints: &[String]) -> Client {
     Client::new(endpoints, ClientOptions { patience: timeout, ..ClientOptions::default() }).unwrap()
 }
 
-/// Pays until it is told to stop; the ids that were answered.
+/// Sends payments until `stop` is set, and returns the acknowledged ids.
 async fn send_payments(client: Client, stop: Arc<AtomicBool>, acknowledged: Arc<AtomicU64>) -> Vec<u64> {
     let mut acked_ids = Vec::new();
     while !stop.load(Ordering::Relaxed) {
@@ -46,7 +46,7 @@ async fn send_payments(client: Client, stop: Arc<AtomicBool>, acknowledged: Arc<
     acked_ids
 }
 
-/// The voters of a group, sorted, as its leader has them.
+/// Returns a group's voters, sorted, as reported by its leader.
 async fn voters(client: &Client, group: u32) -> Vec<u64> {
     let status = client.status().await.unwrap();
     let found = status.groups.into_iter().find(|status| status.group == group);
@@ -75,7 +75,7 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
     let (stop, acknowledged) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicU64::new(0)));
     let payer = tokio::spawn(send_payments(client(&first), stop.clone(), acknowledged.clone()));
 
-    // From one to five. One of the commands is killed as soon as it has begun; given again, it ends.
+    // Grow from one node to five. One command is killed right after it starts, and completes when rerun.
     for node in 2..=5 {
         let config = format!("node-{node}.toml");
         let arguments = ["cluster", "add-node", &config, "--endpoint", &first[0]];
@@ -103,11 +103,11 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
     ]);
     assert_eq!(rejected.status.code(), Some(1), "{}", String::from_utf8_lossy(&rejected.stderr));
 
-    // The shard leaves the node that led it.
+    // Move the shard off the node that led it.
     nodes.run_ok(&["cluster", "move-replica", "--group", "1", "--from", "1", "--to", "4", "--endpoint", &all]);
     assert_eq!(voters(&observer, 1).await, [2, 3, 4]);
 
-    // A node is lost for good; its successor comes under a new id.
+    // A node is lost permanently, and its replacement joins with a new id.
     let healthy = nodes.run_ok(&["cluster", "status", "--endpoint", &endpoints[4]]);
     assert!(healthy.contains("all is well") && healthy.contains("shard 1: node "), "{healthy}");
     nodes.kill(3);
@@ -126,11 +126,11 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
     let readded = nodes.run(&["cluster", "add-node", "node-3.toml", "--endpoint", &endpoints[1]]);
     assert_eq!(readded.status.code(), Some(1), "the lost one's id never comes back");
 
-    // Half of the customers get a shard of their own: Anna moves, the account that pays her stays.
+    // Split half of the customers into a new shard: Anna's account moves and the paying account stays.
     nodes.run_ok(&["cluster", "add-shard", "--nodes", "6,4,2", "--endpoint", &endpoints[0]]);
     assert_eq!(voters(&observer, 2).await, [2, 4, 6]);
 
-    // It goes on answering, and what was answered is there, once.
+    // The cluster keeps responding, and every acknowledged payment exists once.
     let goal = acknowledged.load(Ordering::Relaxed) + 50;
     wait_until("the cluster goes on answering", async || acknowledged.load(Ordering::Relaxed) >= goal).await;
     stop.store(true, Ordering::Relaxed);
@@ -148,7 +148,7 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
     assert!(verified.contains("\"verified\":true"), "{verified}");
 }
 
-/// What a command says that is refused.
+/// Runs a command that must be rejected and returns its error output.
 fn rejected(nodes: &Nodes, arguments: &[&str]) -> String {
     let output = nodes.run(arguments);
     let stderr = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -167,14 +167,15 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
     let account = |id| Account { id, ledger: CNY, code: Code::new(1), ..Account::default() };
     client.create_accounts(&[account(BANK), account(ANNA)]).await.unwrap();
 
-    // Who leads already goes on: the only node of a shard would wait for another one for ever.
+    // Transferring leadership to the current leader is a no-op; otherwise a shard's only node would wait
+    // forever for another.
     let output = nodes.run_ok(&["cluster", "transfer-leader", "--group", "1", "--to", "1", endpoint_arguments[0], endpoint_arguments[1]]);
     assert!(output.contains("node 1 leads it already"), "{output}");
     let started = std::time::Instant::now();
     client.create_accounts(&[account(AccountId::new(9))]).await.unwrap();
     assert!(started.elapsed() < std::time::Duration::from_secs(5), "it goes on at once");
 
-    // One that was never started, and one of another cluster.
+    // Try a node that was never started, and a node of another cluster.
     nodes.write_config(2, "c0ffee");
     let stderr = rejected(&nodes, &["cluster", "add-node", "node-2.toml", endpoint_arguments[0], endpoint_arguments[1]]);
     assert!(stderr.contains("node 2 does not answer") && stderr.contains("Nothing was changed"), "{stderr}");
@@ -185,7 +186,7 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
     let status = nodes.run_ok(&["--json", "cluster", "status", endpoint_arguments[0], endpoint_arguments[1]]);
     assert!(!status.contains("\"node\":2,") && status.contains("\"troubles\":[]"), "{status}");
 
-    // Two more; the first one hands over, is asked to leave, and does not come back.
+    // Add two more nodes. The first is drained and removed, and must not rejoin.
     for node in ["4", "5"] {
         nodes.add(node.parse().unwrap());
         nodes.run_ok(&["cluster", "add-node", &format!("node-{node}.toml"), endpoint_arguments[0], endpoint_arguments[1]]);
@@ -208,11 +209,11 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
     })
     .await;
 
-    // One that has lost its folder is not the node that it was.
+    // A node that has lost its data directory is not accepted under its old identity.
     nodes.kill(5);
     std::fs::remove_dir_all(nodes.directory().join("node-5")).unwrap();
     if !nodes.try_start(5, &[], &[]) {
-        // A peer was quicker to say that its log was longer.
+        // A peer already reported that the node's log used to be longer.
         return;
     }
     wait_until("its peers do not take it in", async || {

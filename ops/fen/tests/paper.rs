@@ -1,4 +1,4 @@
-//! Papers for customers: the files that a clerk prints or sends.
+//! Tests the customer documents that staff print or send.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -7,7 +7,7 @@ use crate::fen;
 use fen::{code, err, out, run, text};
 use std::path::{Path, PathBuf};
 
-/// Books with a customer, a loan and a payment, in a folder that papers are written to.
+/// A ledger with a customer, a loan and a payment, in a directory that documents are written to.
 struct Bank {
     directory: tempfile::TempDir,
 }
@@ -47,7 +47,7 @@ impl Bank {
         message
     }
 
-    /// Writes a paper to a file; what stands in it.
+    /// Writes a document to a file and returns its content.
     fn write_document(&self, document: &str, name: &str) -> Vec<u8> {
         let path = self.path(name);
         self.does(&format!("paper {document} --out {}", text(&path)));
@@ -69,7 +69,7 @@ fn a_customer_gets_statement_receipt_and_schedule() {
         assert!(statement.contains(line), "{line} in {statement}");
     }
     let schedule = String::from_utf8(bank.write_document("schedule 5", "schedule.csv")).unwrap();
-    // Twelve instalments and their sum.
+    // Twelve instalments and their total.
     assert!(schedule.contains("\r\n12,2027-03-02,"), "{schedule}");
     assert!(schedule.contains("\r\n,Total,12000.00,"), "{schedule}");
     for document in ["statement 1001", "receipt 77", "schedule 5", "rate --loan 5"] {
@@ -130,10 +130,10 @@ fn chinese_pdf_reports_a_missing_font() {
     std::fs::write(settings.join("paper.toml"), "language = 'zh'\nfont = '/there/is/no/font.ttf'\n").unwrap();
     let (exit, message) = bank.tries("paper statement 1001");
     assert_eq!((exit, message.contains("no font of this machine has the letter")), (1, true), "{message}");
-    // A table needs none.
+    // CSV output needs no font.
     let statement = String::from_utf8(bank.write_document("statement 1001", "statement.csv")).unwrap();
     assert!(statement.contains("账户对账单") && statement.contains("客户,王伟"), "{statement}");
-    // What this machine has is found by itself.
+    // Installed fonts are found automatically.
     std::fs::write(settings.join("paper.toml"), "language = 'zh'\n").unwrap();
     let path = bank.path("paper.pdf");
     let (exit, message) = bank.tries(&format!("paper statement 1001 --out {}", text(&path)));

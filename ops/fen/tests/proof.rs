@@ -1,4 +1,5 @@
-//! `fen proof` as an operator and an auditor use it: keys, digests, proofs, and everything that must be refused.
+//! Tests `fen proof` as an operator and an auditor use it: keys, digests, proofs, and everything that must be
+//! rejected.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -13,7 +14,7 @@ use std::path::{Path, PathBuf};
 const OPEN: &str =
     r#"{"op":"create_accounts","events":[{"id":1,"ledger":156,"code":1},{"id":2,"ledger":156,"code":1}]}"#;
 
-/// A place with a key, and books in it.
+/// A directory with a signing key and a ledger.
 struct Bank {
     directory: tempfile::TempDir,
 }
@@ -50,7 +51,8 @@ impl Bank {
         self.exec(&lines.concat());
     }
 
-    /// `fen proof` with these arguments, `@name` being a file of this place: exit code, output, errors.
+    /// Runs `fen proof`, where `@name` is a file in this directory. Returns the exit code, standard output
+    /// and standard error.
     fn try_fen(&self, arguments: &[&str]) -> (i32, String, String) {
         let path = |argument: &&str| match argument.strip_prefix('@') {
             Some(name) => text(&self.path(name)).to_owned(),
@@ -84,7 +86,7 @@ impl Bank {
         (code(&output), serde_json::from_str(&out(&output)).unwrap_or_default())
     }
 
-    /// Changes a file's text.
+    /// Writes an edited copy of a file.
     fn edit(&self, name: &str, other: &str, change: impl FnOnce(&str) -> String) {
         fs::write(self.path(other), change(&fs::read_to_string(self.path(name)).unwrap())).unwrap();
     }
@@ -103,7 +105,7 @@ fn transfer_proof_verifies_without_the_ledger() {
     );
     bank.assert_rejected(&["make", "--data", "@books", "--transfer", "99999999"], "no transfer 99999999");
     bank.digest("@tuesday.digest");
-    // Sealed, and young.
+    // Covers both sealed and recent records.
     for (id, index) in [("12", 11), ("65536", 65_535), ("70010", 70_009)] {
         bank.fen(&["make", "--data", "@books", "--transfer", id, "--out", "@later.proof"]);
         let output = bank.fen(&["check", "@later.proof", "--key", "@bank.key.pub", "--json"]);
@@ -157,7 +159,7 @@ fn caller_proof_covers_all_records_since_the_caller_entry() {
         [&Value::from("caller"), &"person/clerk-1, released by person/li".into(), &"7".into()]
     );
 
-    // A record that is left out, or exchanged, leads elsewhere.
+    // Omitting or swapping a record makes the proof fail.
     let lines = |text: &str| text.lines().map(str::to_owned).collect::<Vec<_>>();
     let count = lines(&fs::read_to_string(bank.path("7.excerpt")).unwrap())[2].clone();
     let fewer = format!("records {}", count["records ".len()..].parse::<u32>().unwrap() - 1);
@@ -233,7 +235,7 @@ fn invalid_proofs_report_the_cause() {
     assert!(exit == 3 && stderr.contains("missing"), "{stderr}");
     let (exit, _, stderr) = bank.try_fen(&["key", "--name", "x", "--out", "@bank.key"]);
     assert!(exit == 3 && stderr.contains("bank.key"), "{stderr}");
-    // A digest of other books.
+    // A digest of a different ledger.
     let other = Bank::new(21);
     other.digest("@other.digest");
     fs::copy(other.path("other.digest"), bank.path("other.digest")).unwrap();

@@ -1,4 +1,4 @@
-//! What people look up: accounts, loans, the portfolio, the trial balance, and closing days.
+//! Tests the reporting commands for accounts, loans, the portfolio and the trial balance, and day-end.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -8,7 +8,7 @@ use fen::{code, err, out, run, text};
 use serde_json::{Value, json};
 use std::path::Path;
 
-/// Books with two loans of the microloan: one paid in time, one not at all; and one line not drawn.
+/// Creates a ledger with two microloans, one paid on time and one unpaid, and one undrawn credit line.
 fn create_ledger(directory: &Path) {
     let product: toml::Table = include_str!("../../examples/products/microloan.toml").parse().unwrap();
     let mut product = serde_json::to_value(product).unwrap();
@@ -74,7 +74,7 @@ fn portfolio_reports_classes_stages_vintages_and_provisions() {
         (&product["open"]["loans"], &product["borrowers"], &product["approved"]),
         (&json!(2), &json!(2), &json!(1))
     );
-    // 91 days late is substandard; the other loan has been late for 60 days since its second instalment.
+    // 91 days past due is substandard. The other loan's second instalment is 60 days past due.
     assert_eq!(product["classes"]["substandard"]["principal"], "1000000");
     assert_eq!(product["classes"]["special_mention"]["principal"], "800000");
     assert_eq!(product["stages"]["3"]["loans"], 1);

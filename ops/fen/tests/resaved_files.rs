@@ -1,5 +1,6 @@
-//! The sample files of `ops/examples`, saved again as people, Windows and spreadsheets do: each gives the books of the clean one, or is
-//! refused with the cause. Another sum, or a payment to somebody else, is what must not come out.
+//! Re-saves the sample files in `ops/examples` the way users, Windows and spreadsheets do. Each variant must
+//! produce the same ledger as the original or be rejected with the cause. It must never produce a different
+//! amount or a payment to a different payee.
 
 use crate::fen::{code, err, out, run, text};
 use fen_accounting::rates::Rates;
@@ -23,14 +24,15 @@ fn sample(name: &str) -> Vec<u8> {
     fs::read(examples().join(name)).unwrap()
 }
 
-/// A way to save a text again, and what a refusal must say; where that is nothing, it must be read.
+/// A re-saved variant: its name, its bytes, and the text that a rejection must contain. If that text is
+/// empty, the variant must be accepted.
 type Variant<'w> = (&'w str, Vec<u8>, &'w str);
 
 fn utf16(text: &str, to_bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
     text.encode_utf16().flat_map(to_bytes).collect()
 }
 
-/// What editors and programs do to any text.
+/// Returns the variants that editors and other programs produce from any text.
 fn text_variants(text: &str) -> Vec<Variant<'static>> {
     let marked = format!("\u{feff}{text}");
     vec![
@@ -46,7 +48,7 @@ fn text_variants(text: &str) -> Vec<Variant<'static>> {
 
 /// The cells of a CSV.
 struct Sheet {
-    /// With the header, and without titles and empty rows.
+    /// The rows including the header, without titles and empty rows.
     rows: Vec<Vec<String>>,
     delimiter: char,
     decimal: char,
@@ -72,7 +74,7 @@ impl Sheet {
         rows.iter().map(line).collect()
     }
 
-    /// The same with other rows below the header.
+    /// Writes the sheet with every cell below the header transformed.
     fn with(&self, change: impl Fn(&str) -> String) -> String {
         let change = |row: &Vec<String>| row.iter().map(|cell| change(cell)).collect();
         let rows: Vec<Vec<String>> = self.rows[1..].iter().map(change).collect();
@@ -83,7 +85,7 @@ impl Sheet {
         !cell.is_empty() && cell.bytes().all(|byte| byte.is_ascii_digit())
     }
 
-    /// `1234.5` as `1.234,5` and the other way round.
+    /// Swaps points and commas in a number, to convert between the styles `1234.5` and `1.234,5`.
     fn swap_separators(cell: &str) -> String {
         let is_day = cell.split('.').count() == 3;
         let is_number = !is_day && cell.bytes().all(|byte| byte.is_ascii_digit() || b".,-".contains(&byte));
@@ -95,7 +97,7 @@ impl Sheet {
         if is_number { cell.chars().map(swap).collect() } else { cell.to_owned() }
     }
 
-    /// What spreadsheets do to a table.
+    /// Returns the variants that spreadsheets produce from a table.
     fn variants(&self) -> Vec<Variant<'static>> {
         let (rows, delimiter) = (&self.rows, self.delimiter);
         let plain = Self::write(rows, delimiter);
@@ -146,7 +148,8 @@ impl Sheet {
     }
 }
 
-/// Reads a sample in every way: each must say what the clean one says, or why not.
+/// Reads every variant of a sample. Each must give the same result as the original or fail with its expected
+/// cause.
 fn compare<T: PartialEq + Debug>(
     name: &str,
     clean: &[u8],
@@ -164,7 +167,7 @@ fn compare<T: PartialEq + Debug>(
     }
 }
 
-/// Books with the accounts and the product of the samples, in memory.
+/// Creates an in-memory ledger with the accounts and the product that the samples use.
 fn sample_ledger() -> Ledger {
     let sample_ledger = Ledger::in_memory(Timestamp::new(1_797_000_000_000_000_000));
     let mut product: Value =
@@ -178,13 +181,14 @@ fn sample_ledger() -> Ledger {
     sample_ledger
 }
 
-/// What accounts came to when a payment file was carried out; or why it, or an item of it, would be refused.
+/// Executes a payment file and returns the account totals, or the reason why the file or one of its items
+/// would be rejected.
 fn execute_file(ledger: &Ledger, file: &[u8], rules: &LoadedRules) -> Result<Vec<(u128, u128)>, String> {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("file");
     fs::write(&path, file).unwrap();
     let bank = PaymentFiles::new(ledger, directory.path().join("files"));
-    // Another name for each content, as the ids of payments follow from it.
+    // Use a different name for each content, because payment ids are derived from it.
     let name = format!("M-{}", file.len());
     let check = bank.check(&path, rules, Some(&name)).map_err(|error| error.to_string())?;
     if let Some((position, id, error)) = check.inspection.checked.listed_errors.first().or(check.rejections.examples.first()) {
@@ -222,7 +226,7 @@ fn resaved_payment_files_pay_the_same() {
         let clean = sample(&format!("payments/{name}"));
         let text = String::from_utf8(clean.clone()).unwrap();
         let mut variants = text_variants(&text);
-        // Programs that write older encodings say so in the first line.
+        // Programs that write legacy encodings declare them in the first line.
         let declared = text.replacen("UTF-8", "ISO-8859-1", 1);
         let latin1: Option<Vec<u8>> =
             declared.chars().map(|character| u8::try_from(u32::from(character)).ok()).collect();
@@ -260,7 +264,7 @@ fn resaved_rates_and_features_parse_identically() {
     });
 }
 
-/// An account's export as `docs/import.md` has it.
+/// An account export as shown in `docs/import.md`.
 const ACCOUNT: &str = "Buchungstag;Verwendungszweck;Buchungstext;Betrag;Saldo;Nummer\n\
                        02.03.2026;Miete März;Dauerauftrag;-650,00;1350,00;7001\n\
                        05.03.2026;Gehalt;Gehalt;2100,50;3450,50;7002\n";

@@ -1,4 +1,5 @@
-//! REST on a node: accounts, transfers, a loan, mistakes named by their field, and what watchers see.
+//! Tests a node's REST API: accounts, transfers, a loan, validation errors that name their field, and the
+//! monitoring endpoints.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -10,7 +11,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
-/// One request over a connection of its own: the status, the headers, the body.
+/// Sends one request on a new connection, and returns the status, headers and body.
 pub(crate) fn request(
     address: &str,
     method: &str,
@@ -30,7 +31,7 @@ pub(crate) fn request(
     stream.read_to_string(&mut reply).unwrap();
     let (response_headers, body) = reply.split_once("\r\n\r\n").unwrap();
     let status = response_headers.split(' ').nth(1).unwrap().parse().unwrap();
-    // A body in chunks has their lengths between; all of ours come in one.
+    // A chunked body contains length lines. All responses here fit in a single chunk.
     let body = match body.split_once("\r\n") {
         Some((_, rest)) if response_headers.to_ascii_lowercase().contains("chunked") => {
             rest.split("\r\n0").next().unwrap()
@@ -50,13 +51,13 @@ fn get(address: &str, path: &str) -> (u16, Value) {
     (status, serde_json::from_str(&reply).unwrap_or_else(|_| panic!("{reply}")))
 }
 
-/// Who waits for what comes hears that somebody is there: blanks, which readers of JSON pass over.
+/// Checks that a client following the feed receives keep-alives: spaces, which JSON parsers ignore.
 fn assert_keep_alives(address: &str, path: &str) {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
     write!(stream, "GET {path} HTTP/1.1\r\nHost: fen\r\n\r\n").unwrap();
     let (mut received, mut buffer) = (String::new(), [0; 4_096]);
-    // Each is a chunk of one byte.
+    // Each keep-alive is a one-byte chunk.
     while received.matches("1\r\n \r\n").count() < 2 {
         let length = stream.read(&mut buffer).unwrap();
         assert!(length > 0, "it ended: {received}");
@@ -64,7 +65,7 @@ fn assert_keep_alives(address: &str, path: &str) {
     }
 }
 
-/// The past, in pages and as of any day.
+/// Checks the history endpoints, with pagination and as-of dates.
 fn assert_history_endpoints(address: &str) {
     let page = get(address, "/v1/accounts/2/statement?newest=true&limit=1").1;
     let older =
@@ -115,7 +116,7 @@ fn assert_history_endpoints(address: &str) {
     );
 }
 
-/// Mistakes are named; what is not there is not there.
+/// Checks that invalid requests name the offending field, and that missing resources return 404.
 fn assert_validation_errors(address: &str) {
     for (page, field) in [
         ("trial-balance?as_of=2020-01-01", "as_of"),
@@ -196,7 +197,7 @@ async fn rest_api_serves_json() {
     assert_history_endpoints(&address);
     assert_validation_errors(&address);
 
-    // A member's answer bears its age; figures are there.
+    // A replica read reports its staleness, and the metrics are exported.
     let (status, response_headers, _) = request(&address, "GET", "/v1/accounts/2", "Fen-Read: member\r\n", "");
     assert!(status == 200 && response_headers.contains("fen-age-ms"), "{response_headers}");
     let metrics = request(&address, "GET", "/metrics", "", "").2;

@@ -1,8 +1,9 @@
-//! Who may do what, by each way into a cluster: the command line, gRPC, REST and the console, for every operation and every role, with and
-//! without a scope. The judge is a table that was written from `docs/access.md`, not from the code: `cluster/access/tests/rights.txt`.
+//! Tests authorisation through every interface of a cluster (command line, gRPC, REST and console) for every
+//! operation and role, with and without a scope. The oracle is a table written from `docs/access.md`, not
+//! from the code: `cluster/access/tests/rights.txt`.
 //!
-//! A new operation does not compile before it has a request ([`requests`]), and fails before it has its line in the table.
-//! [`random`] has random requests under random grants.
+//! A new operation does not compile until it has a request ([`requests`]), and fails until it has a line in
+//! the table. [`random`] sends random requests under random grants.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -21,28 +22,28 @@ use requests::{OperationRequest, Subject, request_for};
 
 const TABLE: &str = include_str!("../../../cluster/access/tests/rights.txt");
 
-/// What somebody hears who asks for something.
+/// The observed outcome of a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Observed {
-    /// It was done, or the books say why not.
+    /// It was executed, or the ledger returned a business rejection.
     Allowed,
-    /// A second person has to release it.
+    /// It awaits approval by a second user.
     AwaitsApproval,
-    /// It is not theirs to ask for.
+    /// The caller is not authorised.
     Rejected,
-    /// What it is about is not there for them.
+    /// Its subject is not visible to the caller.
     NotFound,
 }
 
-/// What the docs say that they hear.
+/// The outcome that the documentation specifies.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Expected {
     Allowed,
     AwaitsApproval,
     Rejected,
-    /// It is of another currency or product than their roles: refused, or not there.
+    /// It concerns a currency or product outside the caller's roles, so it is rejected or not found.
     OutOfScope,
-    /// The same of what is only looked at: nothing of it is told.
+    /// A read outside the caller's scope, which must reveal nothing.
     Hidden,
 }
 
@@ -58,7 +59,7 @@ impl Expected {
     }
 }
 
-/// What people name, and what may not be there for them.
+/// The kinds of object that a request can name and that may be invisible to the caller.
 const OBJECT_KINDS: [&str; 5] = ["account", "loan", "payment", "customer", "reservation"];
 
 fn classify(is_error: bool, response: &str) -> Observed {
@@ -76,15 +77,15 @@ fn classify(is_error: bool, response: &str) -> Observed {
     }
 }
 
-/// By which way something is asked for.
+/// The interface through which a request is sent.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Interface {
-    /// Any command in its JSON.
+    /// A generic command in JSON.
     Grpc,
-    /// A call of its own.
+    /// A dedicated gRPC call.
     GrpcCall,
     Rest,
-    /// What REST answers to a look.
+    /// A REST GET request.
     RestPage,
     FenExec,
     CommandLine,
@@ -104,7 +105,8 @@ impl Interface {
 }
 
 impl OperationRequest {
-    /// Whether it can be asked for by this way; of calls, only the call itself says so.
+    /// Returns whether the request is available through this interface. For dedicated calls, only making the
+    /// call shows this.
     fn supports(&self, interface: Interface) -> bool {
         match interface {
             Interface::Grpc | Interface::Rest | Interface::FenExec => !self.line.is_empty(),
@@ -116,7 +118,7 @@ impl OperationRequest {
     }
 }
 
-/// What was heard by a way, with the words.
+/// An observed outcome and the response text.
 type Reply = (Observed, String);
 
 fn reply_of(result: Result<String, ClientError>) -> Reply {
@@ -128,26 +130,27 @@ fn reply_of(result: Result<String, ClientError>) -> Reply {
 }
 
 impl Bank {
-    /// Files that wait for their release, one in each currency.
+    /// Registers one file awaiting approval in each currency.
     async fn register_files(&self) {
         for ledger in [CNY, USD] {
             let subject = Subject { ledger, id: 0, amount: 0 };
             let BatchOrder::Enter(mut file) = pending_file(subject) else { panic!("a file") };
-            // Before grants are in force, nobody puts the caller's name there.
+            // Until grants are enforced, the caller's name is not filled in automatically.
             "payroll".clone_into(&mut file.submitted_by);
             let reply = self.client_of("root").batch(&BatchOrder::Enter(file)).await.unwrap();
             assert_eq!(reply.outcome.status, BatchStatus::Created);
         }
     }
 
-    /// Files that wait, and two people who may do everything of theirs, in every currency.
+    /// Adds the pending files, and two helper users whose roles are unrestricted in every currency.
     async fn with_helpers(&mut self) {
         self.register_files().await;
         self.add_user("any-teller", &[(Role::Teller, Scope::default())]).await;
         self.add_user("any-lender", &[(Role::LoanOfficer, Scope::default())]).await;
     }
 
-    /// What somebody hears by a way; `None` where the operation cannot be asked for by it.
+    /// Sends a request as a user through one interface. Returns `None` if the operation is not available
+    /// there.
     async fn send_as(&self, name: &str, (operation, subject): (Operation, Subject), interface: Interface) -> Option<Reply> {
         let request = request_for(operation, subject);
         let client = &self.users[name].client;
@@ -188,7 +191,7 @@ impl Bank {
         let method = if form.is_some() { "POST" } else { "GET" };
         loop {
             let (_, _, text) = self.browse(name, method, &page.path, form.as_deref().unwrap_or_default());
-            // What takes long is added up meanwhile.
+            // Slow totals are still being calculated in the background.
             if !text.contains("data-live=\"soon\"") {
                 return Some((classify(false, &text), text));
             }
@@ -196,7 +199,7 @@ impl Bank {
     }
 }
 
-/// The cells of an operation, and what a scope does.
+/// Returns an operation's cells in the table, and the effect of a scope on it.
 fn cells(operation: Operation) -> (Vec<&'static str>, &'static str) {
     let line = TABLE.lines().map(|line| line.split_whitespace().collect::<Vec<_>>());
     let mut line = line.filter(|line| line.first() == Some(&operation.name()));
@@ -204,7 +207,7 @@ fn cells(operation: Operation) -> (Vec<&'static str>, &'static str) {
     (line[1..=Role::ALL.len()].to_vec(), line[Role::ALL.len() + 1])
 }
 
-/// A role as somebody has it: in which currency and for which product alone, and up to how much.
+/// A granted role with its scope: currency, product and amount limit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct HeldRole {
     role: Role,
@@ -228,13 +231,13 @@ impl HeldRole {
         cells(operation).0[column] != "."
     }
 
-    /// Whether it reaches what is asked for.
+    /// Returns whether the role's scope covers the request.
     fn covers(self, operation: Operation, subject: Subject) -> bool {
         if operation == Operation::BackUp {
-            // A copy of all books.
+            // A backup copies the entire ledger.
             return self.scope() == Scope::default();
         }
-        // A product that is put in force is one that nobody has yet.
+        // A product that is being registered is in no role's scope yet.
         let product = if operation == Operation::PutProduct { 0 } else { subject.product() };
         let has_product = PRODUCT_SCOPED.contains(&operation);
         self.ledger.is_none_or(|ledger| ledger == subject.ledger)
@@ -242,7 +245,7 @@ impl HeldRole {
     }
 }
 
-/// What is of a product: what is done with loans, and what tells of all that happens in a currency.
+/// Operations scoped by product: loan operations, and those that reveal all activity in a currency.
 const PRODUCT_SCOPED: [Operation; 18] = [
     Operation::PutProduct,
     Operation::ReadLoans,
@@ -264,7 +267,7 @@ const PRODUCT_SCOPED: [Operation; 18] = [
     Operation::SellLoan,
 ];
 
-/// Operations that move an amount, or release one.
+/// Operations that move an amount or approve one.
 const AMOUNT_LIMITED: [Operation; 14] = [
     Operation::CreateTransfers,
     Operation::OpenLine,
@@ -282,12 +285,13 @@ const AMOUNT_LIMITED: [Operation; 14] = [
     Operation::ReleaseFile,
 ];
 
-/// What the docs say of a request: some role has the operation, reaches so far, and moves so much.
+/// Returns the documented outcome of a request: some role must grant the operation, cover its scope and allow
+/// its amount.
 fn documented_outcome(roles: &[HeldRole], operation: Operation, subject: Subject) -> Expected {
     let (cells, scope) = cells(operation);
     let granting: Vec<HeldRole> = roles.iter().copied().filter(|held| held.may(operation)).collect();
     if granting.is_empty() {
-        // Who closes days is told which files are left, and nothing of what is in them.
+        // An operator who runs day-end may see which files remain, but not their contents.
         let runs_day_end =
             operation == Operation::ReadFiles && roles.iter().any(|held| held.role == Role::Operator);
         return if runs_day_end { Expected::Allowed } else { Expected::Rejected };
@@ -305,20 +309,21 @@ fn documented_outcome(roles: &[HeldRole], operation: Operation, subject: Subject
     if covering.iter().any(|held| held.up_to.is_none_or(|up_to| amount <= up_to)) {
         Expected::Allowed
     } else if operation == Operation::ReleaseFile {
-        // Who releases it is the second person.
+        // The approver is already the second user.
         Expected::Rejected
     } else {
         Expected::AwaitsApproval
     }
 }
 
-/// The same by one way: people's ways look first at what is named, and a page that looks around finds what its reader may see.
+/// Adjusts the expected outcome for an interface. Interactive interfaces first look up the named object, and
+/// a search page returns only what the user may see.
 fn adjust_for_interface(expected: Expected, operation: Operation, subject: Subject, interface: Interface) -> Expected {
     let is_search_page = || request_for(operation, subject).console.is_some_and(|page| page.is_search_page);
     match (expected, interface) {
         (Expected::OutOfScope, Interface::Console) if is_search_page() => Expected::Hidden,
         (Expected::Rejected, Interface::Console | Interface::CommandLine) => Expected::OutOfScope,
-        // One shard is asked, and the payment may be on another.
+        // Only one shard is queried, and the payment may be on another.
         (Expected::Allowed, _) if operation == Operation::Prove => Expected::Hidden,
         (expected, _) => expected,
     }
@@ -346,7 +351,8 @@ async fn every_interface_enforces_the_same_permissions() {
             for interface in Interface::ALL {
                 bank.last_id += 10;
                 let subject = Subject { ledger: CNY, id: bank.last_id, amount: 1 };
-                // Starting a program takes its time: one person tries all of them, random requests do so for others.
+                // Starting a process is slow, so only one user tries all operations this way. The random test
+                // covers the others.
                 let is_slow = matches!(interface, Interface::FenExec | Interface::CommandLine);
                 if is_slow && !request_for(operation, subject).line.is_empty() && name != "teller" {
                     continue;

@@ -1,4 +1,4 @@
-//! `fen schedule` through its pipes. The arithmetic is tested where it lives; here is the edge.
+//! Tests the input and output of `fen schedule`. The calculation is tested in its own crate.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 

@@ -1,4 +1,4 @@
-//! `fen search` on one small ledger: fields, ranges, flags, pages, and what is called wrongly.
+//! Tests `fen search` on one small ledger: fields, ranges, flags, pagination and usage errors.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -31,7 +31,7 @@ fn run_search(data: &Path, arguments: &[&str]) -> (i32, String, String) {
     (code(&output), out(&output), err(&output))
 }
 
-/// The ids found, and where the next page begins.
+/// Returns the matching ids and the cursor of the next page.
 fn search_ids(data: &Path, kind: &str, arguments: &[&str]) -> (Vec<String>, Value) {
     let mut all = vec![kind, "--json"];
     all.extend(arguments);

@@ -1,4 +1,5 @@
-//! Certificates of a node that runs: issued, renewed, revoked, refused by name. And what it lets a client hold.
+//! Tests certificates on a running node (issue, renewal, revocation and rejection messages), and the resource
+//! limits for clients.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -11,7 +12,7 @@ use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt as _;
 use std::time::Duration;
 
-/// A node with certificates, founded as a cluster of its own; the authority's folder is `authority`.
+/// Bootstraps a single-node cluster with certificates. The CA directory is `authority`.
 fn secured_node() -> (Nodes, String) {
     let mut nodes = Nodes::new();
     nodes.write_config(1, "c0ffee");
@@ -53,7 +54,8 @@ async fn certificates_are_renewed_and_revoked_while_a_node_runs() {
     assert!(rejected.contains("the client's certificate has been revoked"), "{rejected}");
     clerk.status().await.unwrap();
 
-    // Told of it, the cluster tells its nodes. Somebody else does: a node may close out who is revoked before it has answered him.
+    // The cluster distributes the revocation to its nodes. Use a different client for this, because a node
+    // may disconnect the revoked one before responding to it.
     let officer_arguments = ["--endpoint", &address, "--certificates", "officer"];
     let revoke = ["cluster", "revoke", "--authority", "authority", "clerk/client.pem"];
     nodes.run_ok(&[&revoke[..], &officer_arguments].concat());
@@ -71,7 +73,7 @@ async fn certificate_rejections_name_their_cause() {
         assert_eq!(output.status.code(), Some(3));
         String::from_utf8(output.stderr).unwrap()
     };
-    // Another cluster's client, who trusts this one's nodes; and one who does not.
+    // Try another cluster's client, both with and without trust in this cluster's nodes.
     nodes.run_ok(&["cluster", "issue", "--authority", "elsewhere", "--client", "stranger"]);
     let stderr = status(&["--certificates", "stranger"]);
     assert!(stderr.contains("the node's certificate is of another authority"), "{stderr}");
@@ -100,13 +102,13 @@ fn incomplete_and_cross_origin_requests_are_rejected() {
             "POST /v1/accounts HTTP/1.1\r\nHost: {address}\r\n{headers}Content-Length: {length}\r\n\r\n"
         )
         .unwrap();
-        // The node may have closed it before all is sent.
+        // The node may close the connection before everything is sent.
         let _sent = stream.write_all(body);
         stream
     };
     let read_status = |mut stream: TcpStream| {
         let mut status_line = [0; 12];
-        // One that is refused while it still sends may be cut off before it hears why.
+        // A client that is rejected while still sending may be disconnected before it reads the status.
         let has_response = stream.read_exact(&mut status_line).is_ok();
         if has_response { String::from_utf8_lossy(&status_line[9..]).into_owned() } else { "429".to_owned() }
     };

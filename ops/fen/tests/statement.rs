@@ -1,4 +1,4 @@
-//! `fen statement` as a banker reads it: days, balances, pages, and what is refused.
+//! Tests `fen statement` from a banker's perspective: dates, balances, pagination and errors.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -21,7 +21,7 @@ fn close_through(session: &mut Session, through: &str) {
     assert!(reply.get("error").is_none(), "{reply}");
 }
 
-/// Two accounts over three business days.
+/// Creates a ledger with two accounts and activity on three business days.
 fn create_ledger(data: &Path) {
     let mut session = Session::start(&["--data", text(data)]);
     session.send(
@@ -67,7 +67,7 @@ fn statement_shows_dates_balances_and_pages() {
     let (exit, output, _) = statement(directory.path(), &["2"]);
     assert_eq!((exit, normalise(&output)), (0, normalise(FULL_STATEMENT)));
 
-    // A closed day, asked for later.
+    // Query a closed day afterwards.
     let day = ["2", "--from", "2026-03-03", "--to", "2026-03-04", "--json"];
     let (exit, output, _) = statement(directory.path(), &day);
     let page: Value = serde_json::from_str(&output).unwrap();
@@ -80,7 +80,7 @@ fn statement_shows_dates_balances_and_pages() {
     assert_eq!(page["lines"][0]["transfer"]["id"], json!("13"));
     assert_eq!(page["lines"][0]["booked_on"], json!("2026-03-03"));
 
-    // Page by page, newest first.
+    // Paginate, newest first.
     let mut ids = Vec::new();
     let mut after: Option<String> = None;
     loop {
@@ -98,7 +98,7 @@ fn statement_shows_dates_balances_and_pages() {
     }
     assert_eq!(ids, ["14", "13", "12", "11"]);
 
-    // What is wrong is named.
+    // Errors name their cause.
     let cursor = after.unwrap();
     let (exit, _, output) = statement(directory.path(), &["1", "--newest", "--after", &cursor]);
     assert!(exit == 1 && output.contains("it is of account 2, and account 1 is asked for"), "{exit} {output}");

@@ -1,5 +1,5 @@
-//! Plain commands, as a clerk types them: accounts, payments, reservations, loans, products, customers; and that what one prints
-//! as the next step can be pasted.
+//! Everyday commands as a teller types them: accounts, payments, reservations, loans, products and customers.
+//! Also checks that suggested follow-up commands can be pasted into a shell.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -9,13 +9,13 @@ use fen::{code, err, out, run, text};
 use serde_json::{Value, json};
 use std::path::Path;
 
-/// Books where paths need quotes, as on many a desk.
+/// A ledger in a directory whose path needs quoting, as is common on desktops.
 struct Fixture {
     directory: tempfile::TempDir,
 }
 
 impl Fixture {
-    /// Two accounts, one of them with 1,000.00; the bank's cash; a product.
+    /// Creates two accounts, one of them with 1,000.00, the bank's cash account and a product.
     fn new() -> Self {
         let fixture = Self { directory: tempfile::tempdir().unwrap() };
         fixture.run_ok("account open 1 --currency CNY --bank --code 1001");
@@ -56,7 +56,7 @@ impl Fixture {
     }
 }
 
-/// Pastes the command that a line names into a shell.
+/// Runs the command suggested on an output line in a shell.
 fn paste(printed: &str, step: &str) -> String {
     let line = printed
         .lines()
@@ -151,7 +151,8 @@ fn invalid_commands_are_rejected_without_posting() {
     assert_eq!(fixture.balance(1001), "100000");
 }
 
-/// A loan of 30,000.00 at 12 % a year over twelve months, of which the treasury bears a part, on its 43rd day.
+/// Creates a loan of 30,000.00 at 12 % a year over twelve months, partly subsidised by the treasury, and
+/// advances to its 43rd day.
 fn disburse_loan(fixture: &Fixture) {
     let printed = fixture.run_ok(
         "loan disburse 1001 30000.00 --product 102 --loan 5 --annual-rate 12 --periods 12 --on 2026-09-01",
@@ -170,7 +171,8 @@ fn loan_shows_its_cost_and_consistent_totals() {
     disburse_loan(&fixture);
     let loan = fixture.run_json("loan 5");
     assert_eq!((&loan["rate"], &loan["rate_per"]), (&json!("12"), &json!("year")));
-    // As a spreadsheet's XIRR has it for what the borrower pays, one point a year less than the contract's interest.
+    // Matches a spreadsheet's XIRR of the borrower's payments, which are one percentage point a year below
+    // the contractual interest.
     assert_eq!(loan["annual_cost"], "11.60");
     let owed = &loan["owed_today"];
     assert_eq!((&owed["principal"], &owed["interest"]), (&json!("2763454"), &json!("9806")));
@@ -223,7 +225,7 @@ fn repayment_and_write_off_can_be_reversed() {
     paste(&recovered, "to take it back");
     paste(&written_off, "to take it back");
 
-    // Who pays more than all that is owed today pays no interest of days to come, and gets the rest back.
+    // A borrower who pays more than is owed today pays no future interest, and the excess is refunded.
     let settled = fixture.run_ok("loan repay 5 27740.00");
     assert!(settled.contains("principal 27,634.54, interest 98.06, more than was owed 7.40."), "{settled}");
     paste(&settled, "to take it back");

@@ -1,4 +1,4 @@
-//! Bearer tokens of a stand-in issuer, as a node with certificates takes them: by REST and by the console.
+//! Bearer tokens from a mock issuer, used with a TLS node over REST and in the console.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -12,7 +12,7 @@ use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::{Value, json};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// A key of the issuer, and its name.
+/// An issuer's key id and signing key.
 struct IssuerKey(&'static str, Ed25519KeyPair);
 
 impl IssuerKey {
@@ -37,7 +37,8 @@ impl IssuerKey {
     }
 }
 
-/// A node that takes the tokens of an issuer whose keys lie in `keys.json`, and what its clients know of it.
+/// Starts a node that accepts tokens from an issuer whose keys are in `keys.json`. Returns its endpoint and
+/// the client TLS settings.
 fn start_node(nodes: &mut Nodes) -> (String, ClientSecurity) {
     nodes.write_config(1, "c0ffee");
     let security = "authority = \"authority.pem\"\ncertificate = \"node-1.pem\"\nkey = \"node-1.key\"\n[security.tokens]\n\
@@ -69,7 +70,7 @@ fn rotated_key_is_accepted_immediately_and_missing_token_gets_a_challenge() {
         assert!(head.to_lowercase().contains("www-authenticate: bearer realm=\"fen\""), "{head}");
     }
     assert_eq!(get_with_token(&one.token("li")).0, 200);
-    // The issuer has begun to use another key: nobody waits for the next look at them.
+    // The issuer has rotated to a new key, which is accepted without waiting for the next key refresh.
     publish(nodes.directory(), &[&one, &two]);
     assert_eq!(get_with_token(&two.token("li")).0, 200);
 

@@ -1,4 +1,4 @@
-//! Traces of a node, as a collector gets them.
+//! A node's traces as received by a collector.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -26,7 +26,7 @@ mod exported {
     use nodes::wait_until;
     use std::sync::{Arc, Mutex};
 
-    /// What a caller's own tracing would name.
+    /// The trace id that a caller's own tracing would send.
     const TRACE: [u8; 16] =
         [0x4b, 0xf9, 0x2f, 0x35, 0x77, 0xb3, 0x4d, 0xa6, 0xa3, 0xce, 0x92, 0x9d, 0x0e, 0x0e, 0x47, 0x36];
     const PARENT: [u8; 8] = [0x00, 0xf0, 0x67, 0xaa, 0x0b, 0xa9, 0x02, 0xb7];
@@ -41,7 +41,7 @@ mod exported {
         let sink = received.clone();
         let handler = move |spans: Bytes| {
             sink.lock().unwrap().extend_from_slice(&spans);
-            // An empty message, as gRPC frames it.
+            // An empty message in gRPC framing.
             async { ([(CONTENT_TYPE, "application/grpc")], vec![0_u8; 5]) }
         };
         let router = axum::Router::new()

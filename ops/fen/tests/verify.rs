@@ -1,4 +1,5 @@
-//! `fen verify` on right, wrong, held and missing books; and the tour, which ends by verifying its own.
+//! Tests of `fen verify` on valid, corrupt, locked and missing ledgers, and of the demo tour, which ends by
+//! verifying its own ledger.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -9,7 +10,7 @@ use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Books with two accounts and `count` transfers of one.
+/// Creates a ledger with two accounts and `count` transfers of one minor unit each.
 fn create_ledger(data: &Path, count: u32) {
     let mut session = Session::start(&["--data", text(data)]);
     session.send(
@@ -59,7 +60,7 @@ fn non_ledger_directory_is_not_initialised() {
     let output = run(&["trial-balance", "--data", text(directory.path())], b"");
     assert_eq!(code(&output), 3);
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
-    // Nor does a command that writes make books in what a node keeps.
+    // A command that writes does not create a ledger in a node's data directory either.
     fs::create_dir(directory.path().join("journal")).unwrap();
     let line = br#"{"op":"lookup_accounts","ids":[1]}"#;
     let output = run(&["exec", "--data", text(directory.path())], line);

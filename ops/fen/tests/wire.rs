@@ -1,5 +1,5 @@
-//! Every command of `fen exec` and every look-up over a cluster: the same lines get the same answers as from one
-//! ledger in a directory.
+//! Runs every `fen exec` command and every query against a cluster, and checks that the responses match those
+//! of an embedded ledger.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -7,8 +7,8 @@ use crate::nodes;
 
 use nodes::Nodes;
 
-/// Anna and the baker may lie on different shards, so everything goes between a customer and the bank. All ids of
-/// customers are their upper halves.
+/// Returns the commands. Anna and the baker may be on different shards, so every transfer is between a
+/// customer and the bank. A customer's id is the upper half of their account ids.
 fn lines() -> String {
     let bank = u128::from(u64::MAX) << 64 | 1;
     let anna = 5_u128 << 64 | 1;
@@ -50,7 +50,7 @@ fn lines() -> String {
     lines.join("\n") + "\n"
 }
 
-/// An answer without what depends on the clock: stamps, and the ids that are made of them.
+/// Strips the clock-dependent parts from a response: timestamps and the ids derived from them.
 fn without_timestamps(response: &str) -> serde_json::Value {
     fn strip(value: &mut serde_json::Value) {
         match value {
@@ -58,7 +58,7 @@ fn without_timestamps(response: &str) -> serde_json::Value {
                 for name in ["timestamp", "reason", "line", "record", "last_closed_at"] {
                     fields.remove(name);
                 }
-                // What day-end posts bears an id made of its stamp.
+                // The id of a day-end posting is derived from its timestamp.
                 let is_internal_id = |id: &mut serde_json::Value| {
                     let id = id.as_str().and_then(|id| id.parse::<u128>().ok());
                     id.is_some_and(|id| id >> 64 == u128::from(u64::MAX))
@@ -66,7 +66,8 @@ fn without_timestamps(response: &str) -> serde_json::Value {
                 if fields.contains_key("debit_account_id") && fields.get_mut("id").is_some_and(is_internal_id) {
                     fields.remove("id");
                 }
-                // Who gives no name is this program on one machine, and nobody on a cluster.
+                // An unnamed caller is recorded as the local program by an embedded ledger, and as anonymous
+                // by a cluster.
                 for field in ["opened_by", "asked_by"] {
                     if fields.get(field).is_some_and(|name| name == "local") {
                         fields[field] = "".into();
@@ -115,7 +116,7 @@ fn cluster_responses_match_embedded_ledger() {
     }
 }
 
-/// What is looked up, in an order that closes two more days half-way.
+/// The queries to compare. Two more days are closed halfway through the list.
 const QUERIES: [&str; 34] = [
     "account 92233720368547758081",
     "account 92233720368547758081 --entries 2",
@@ -153,8 +154,8 @@ const QUERIES: [&str; 34] = [
     "search accounts --id 340282366920938463444927863358058659841 --debits-posted 1..",
 ];
 
-/// Each shard rounds by itself what its loans earned and did not bill: on several the sums may be others by a fen, which
-/// are left out here.
+/// Removes the lines affected by rounding. Each shard rounds its unbilled accrued interest separately, so
+/// with several shards the totals may differ by one fen.
 fn without_roundings(mut json: serde_json::Value) -> serde_json::Value {
     if let Some(lines) = json.get_mut("lines").and_then(|lines| lines.as_array_mut()) {
         lines.retain(|line| !matches!(line["role"].as_str(), Some("interest_accrued" | "interest_income")));
@@ -175,7 +176,7 @@ fn assert_queries_match(nodes: &Nodes, data: &str, endpoints: &str, is_sharded: 
         } else {
             assert_eq!(embedded, clustered, "{query}");
         }
-        // What people read is made of the same.
+        // The human-readable output is built from the same data.
         if arguments.get(1) != Some(&"run") {
             let text = nodes.run_ok(&[&arguments[..], &["--endpoint", endpoints]].concat());
             assert!(!text.is_empty(), "{query}");
@@ -197,7 +198,8 @@ fn assert_queries_match(nodes: &Nodes, data: &str, endpoints: &str, is_sharded: 
     }
 }
 
-/// The bank's own account, entry by entry: laid end to end the pages are the whole statement.
+/// Pages through the statement of an internal bank account one entry at a time, and checks that the pages add
+/// up to the full statement.
 fn assert_pages_match(nodes: &Nodes, data: &str, endpoints: &str) {
     let bank = (u128::from(u64::MAX) << 64 | 1).to_string();
     for query in [&[][..], &["--newest"], &["--newest", "--by", "value", "--to", "2026-03-01"]] {
@@ -220,9 +222,9 @@ fn assert_pages_match(nodes: &Nodes, data: &str, endpoints: &str) {
     }
 }
 
-/// What leaves the house: rows, and proofs that are checked without the cluster.
+/// Checks the data that leaves the bank: exported rows, and proofs that are verified without the cluster.
 fn check_exports_and_proofs(nodes: &Nodes, data: &str, endpoints: &str) {
-    // Who was paid how much; records without their stamps, numbers and shards.
+    // Compare payees and amounts, ignoring timestamps, record numbers and shards.
     let rows = |target: [&str; 2], arguments: &[&str]| {
         let table = nodes.run_ok(&[&["export"], &target[..], arguments].concat());
         let header: Vec<&str> = table.lines().next().unwrap().split(',').collect();
@@ -254,7 +256,7 @@ fn check_exports_and_proofs(nodes: &Nodes, data: &str, endpoints: &str) {
     nodes.run_ok(&[&["proof", "make", "--transfer", "1", "--out", "1.proof"], &cluster_args[..]].concat());
     let checked = nodes.run_ok(&["proof", "check", "1.proof", "--key", "retail.key.pub"]);
     assert!(checked.contains("amount 1.00 CNY") || checked.contains("transfer 1\n"), "{checked}");
-    // Every digest that was given away is checked by the same command.
+    // The same command verifies every published digest.
     for path in first.lines().skip(1).step_by(2) {
         nodes.run_ok(&["proof", "check", path, "--key", "retail.key.pub"]);
     }
@@ -263,9 +265,9 @@ fn check_exports_and_proofs(nodes: &Nodes, data: &str, endpoints: &str) {
     assert_eq!(nodes.run(&["proof", "check", "2.proof", "--key", "retail.key.pub"]).status.code(), Some(1));
     let missing = nodes.run(&[&["proof", "make", "--transfer", "4711"], &cluster_args[..]].concat());
     assert_eq!(missing.status.code(), Some(1), "{}", String::from_utf8_lossy(&missing.stderr));
-    // Nothing happened since: the same digest, under the same name.
+    // Nothing has changed, so the digest and its name are the same.
     assert_eq!(sign(&["--books"]), first);
-    // The history is held against every digest that was signed.
+    // The history is verified against every signed digest.
     let verify = [&["verify"], &cluster_args[..]].concat();
     nodes.run_ok(&verify);
     let digest_path = first.lines().nth(1).unwrap();

@@ -1,4 +1,5 @@
-//! Loans, instalments, deposits and customers as rows: the same columns as `fen export` writes, with the types of a database.
+//! Rows for loans, instalments, deposits and customers: the same columns as `fen export` writes, with
+//! database types.
 
 use crate::table::{ParquetGroup, ParquetRow};
 use fen_export::ExportError;
@@ -11,7 +12,7 @@ pub(crate) struct LoanRow(pub(crate) Vec<Cell>);
 /// An instalment.
 pub(crate) struct InstalmentRow(pub(crate) Vec<Cell>);
 
-/// An account that earns.
+/// An interest-bearing account.
 pub(crate) struct DepositRow(pub(crate) Vec<Cell>);
 
 /// A customer.
@@ -23,7 +24,7 @@ fn amounts(cells: &[Cell]) -> (String, Vec<u128>) {
     (format!("row {loan}"), cells.iter().filter_map(amount).collect())
 }
 
-/// Puts all columns; what they hold is the same in every row.
+/// Writes all columns. Their types are the same in every row.
 fn write_columns<R>(group: &mut ParquetGroup<'_, R>, cells: impl Fn(&R) -> &[Cell]) -> Result<(), ExportError> {
     let column_kinds: Vec<ColumnKind> =
         group.first().map(|row| kinds(cells(row)).collect()).unwrap_or_default();

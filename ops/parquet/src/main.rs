@@ -1,8 +1,10 @@
-//! `fen-parquet`: transfers of any range, accounts, loans or instalments, as Parquet: the same rows as `fen export`.
+//! `fen-parquet` exports any range of transfers, or accounts, loans or instalments, as Parquet. The rows are
+//! the same as those of `fen export`.
 //!
-//! A binary of its own, because the format's library is as large as the ledger. Columns: ids and `user_data_128` are
-//! decimal texts; amounts are DECIMAL(38, 0) in minor units, which others add up exactly; dates are DATE;
-//! `timestamp` is an unsigned 64-bit count of nanoseconds, unique to its record.
+//! This is a separate binary because the Parquet library is as large as the ledger. Column types: ids and
+//! `user_data_128` are decimal strings; amounts are DECIMAL(38, 0) in minor units, so that other tools sum
+//! them exactly; dates are DATE; `timestamp` is an unsigned 64-bit nanosecond count that is unique per
+//! record.
 
 mod lending;
 mod rows;

@@ -1,11 +1,11 @@
-//! Transfers and accounts as rows: the same columns as `fen export` writes, with the types of a database.
+//! Parquet rows for transfers and accounts: the same columns as `fen export`, with database types.
 
 use crate::table::{ParquetGroup, ParquetRow};
 use fen_export::{ACCOUNT_COLUMNS, ExportError, TRANSFER_COLUMNS, day, kind};
 use fen_ledger::Account;
 use fen_ledger::export::ExportLine;
 
-/// A record, and the shard that booked it.
+/// A journal record and the shard that posted it.
 pub(crate) struct PostedRow {
     pub(crate) shard: u32,
     pub(crate) line: ExportLine,

@@ -1,6 +1,7 @@
-//! A Parquet file of rows of one kind: groups of rows, each written column by column.
+//! Writes a Parquet file with one row type, in row groups that are each written column by column.
 //!
-//! **Invariants.** The file gets its name when it is whole. At most [`GROUP_ROWS`] rows are in memory.
+//! **Invariants.** The file gets its final name only when it is complete. At most [`GROUP_ROWS`] rows are
+//! held in memory.
 
 use fen_export::{ExportError, WrittenRecords, file_error, temp_path};
 use parquet::basic::Compression;
@@ -14,26 +15,26 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Rows of a group; they are held in memory until it is written.
+/// Number of rows per row group. They are buffered in memory until the group is written.
 const GROUP_ROWS: usize = 131_072;
 /// The largest amount that DECIMAL(38, 0) holds.
 const AMOUNT_MAX: u128 = 10u128.pow(38) - 1;
 
-/// What a kind of row looks like in a file.
+/// The Parquet representation of a row type.
 pub(crate) trait ParquetRow: Sized {
-    /// The schema, as Parquet writes it.
+    /// The schema, in Parquet's message type syntax.
     const SCHEMA: &'static str;
-    /// The columns, in the order of every export.
+    /// The column names, in the order used by all export formats.
     const COLUMNS: &'static [&'static str];
 
-    /// What the row's amounts are called, and the amounts.
+    /// Returns a label for the row, used in error messages, and its amounts.
     fn amounts(&self) -> (String, Vec<u128>);
 
-    /// Puts all columns of a group, in their order.
+    /// Writes all columns of a row group in order.
     fn write_columns(group: &mut ParquetGroup<'_, Self>) -> Result<(), ExportError>;
 }
 
-/// A file that is being written.
+/// A Parquet file being written.
 pub(crate) struct ParquetTable<R> {
     path: PathBuf,
     temp_path: PathBuf,
@@ -43,7 +44,7 @@ pub(crate) struct ParquetTable<R> {
 }
 
 impl<R: ParquetRow> ParquetTable<R> {
-    /// Begins a file, under another name until it is whole.
+    /// Creates the file under a temporary name, which it keeps until it is complete.
     pub(crate) fn create(path: &Path) -> Result<Self, ExportError> {
         let temp_path = temp_path(path);
         let fault = |error: &dyn std::fmt::Display| file_error(&temp_path, error);
@@ -61,7 +62,7 @@ impl<R: ParquetRow> ParquetTable<R> {
         Ok(Self { path: path.to_owned(), temp_path, file: sync_handle, writer, rows })
     }
 
-    /// Adds a row.
+    /// Appends a row.
     pub(crate) fn push(&mut self, row: R) -> Result<(), ExportError> {
         let (name, amounts) = row.amounts();
         if amounts.into_iter().any(|amount| amount > AMOUNT_MAX) {
@@ -81,7 +82,7 @@ impl<R: ParquetRow> ParquetTable<R> {
         Ok(())
     }
 
-    /// Ends the file: it is on disk, and has its name.
+    /// Completes the file, syncs it to disk and renames it to its final name.
     pub(crate) fn finish(mut self, written: WrittenRecords) -> Result<WrittenRecords, ExportError> {
         if !self.rows.is_empty() {
             self.write_group()?;
@@ -93,7 +94,7 @@ impl<R: ParquetRow> ParquetTable<R> {
     }
 }
 
-/// The columns of a row group, written one after another.
+/// Writes the columns of one row group in sequence.
 pub(crate) struct ParquetGroup<'a, R> {
     writer: SerializedRowGroupWriter<'a, File>,
     rows: &'a [R],
@@ -101,7 +102,7 @@ pub(crate) struct ParquetGroup<'a, R> {
 }
 
 impl<'a, R> ParquetGroup<'a, R> {
-    /// The first row; a group has one.
+    /// Returns the first row. A row group is never empty.
     pub(crate) fn first(&self) -> Option<&'a R> {
         self.rows.first()
     }
@@ -115,29 +116,29 @@ impl<'a, R> ParquetGroup<'a, R> {
         column.close().map_err(error)
     }
 
-    /// A column of texts.
+    /// Writes a string column.
     pub(crate) fn string_column(&mut self, value: impl Fn(&R) -> String) -> Result<(), ExportError> {
         self.column::<ByteArrayType>(|row| ByteArray::from(value(row).into_bytes()))
     }
 
-    /// A column of unsigned 64-bit numbers.
+    /// Writes a column of unsigned 64-bit integers.
     pub(crate) fn u64_column(&mut self, value: impl Fn(&R) -> u64) -> Result<(), ExportError> {
         self.column::<Int64Type>(|row| value(row).cast_signed())
     }
 
-    /// A column of unsigned 32-bit numbers.
+    /// Writes a column of unsigned 32-bit integers.
     pub(crate) fn u32_column(&mut self, value: impl Fn(&R) -> u32) -> Result<(), ExportError> {
         self.column::<Int32Type>(|row| value(row).cast_signed())
     }
 
-    /// A column of days, counted from 1970-01-01.
+    /// Writes a date column, in days since 1970-01-01.
     pub(crate) fn date_column(&mut self, value: impl Fn(&R) -> i32) -> Result<(), ExportError> {
         self.column::<Int32Type>(value)
     }
 
-    /// A column of amounts in minor units.
+    /// Writes a column of amounts in minor units.
     pub(crate) fn amount_column(&mut self, value: impl Fn(&R) -> u128) -> Result<(), ExportError> {
-        // Below 10^38, so the sign bit of the 16 bytes stays clear.
+        // The value is below 10^38, so the sign bit of the 16 bytes is clear.
         let bytes = |row: &R| FixedLenByteArray::from(value(row).to_be_bytes().to_vec());
         self.column::<FixedLenByteArrayType>(bytes)
     }

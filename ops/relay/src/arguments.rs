@@ -1,4 +1,5 @@
-//! The arguments of `fen relay`. Both `fen`, for its help and its manual, and `fen-relay` read this file.
+//! The arguments of `fen relay`. This file is compiled into both `fen-relay` and `fen`, which uses it for its
+//! help and manual.
 
 use clap::{Args, Subcommand};
 use std::path::PathBuf;

@@ -1,16 +1,16 @@
-//! The way to the cluster, and the first word with it.
+//! Connects to the cluster and checks that it responds.
 
 use crate::config::RelayConfig;
 use crate::error::RelayError;
 use fen_api::{Client, ClientOptions, ClientSecurity, Token};
 use std::time::Duration;
 
-/// What does not answer within this is told.
+/// Timeout for a request to the cluster.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
-/// Whether anybody is there at all is known sooner.
+/// Shorter timeout for reaching any node at all.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(3_500);
 
-/// A client that has been heard, and the source of the cluster's events.
+/// Connects to the cluster and returns the verified client and the `source` attribute for its events.
 pub(crate) async fn connect(config: &RelayConfig) -> Result<(Client, String), RelayError> {
     let token = match &config.token {
         Some(file) => {

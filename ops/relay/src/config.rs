@@ -1,5 +1,5 @@
-//! The configuration, as `docs/events.md` describes it. A key that is not known is refused; files are looked for from the configuration's
-//! own folder on.
+//! The relay's configuration, as described in `docs/events.md`. Unknown keys are rejected, and paths are
+//! relative to the directory of the configuration file.
 
 use crate::error::RelayError;
 use crate::signature::SigningKeys;
@@ -14,26 +14,27 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-/// Requests under way to one endpoint at most.
+/// Maximum number of in-flight requests to one endpoint.
 const PARALLEL_MAX: usize = 256;
 const TRIES_MAX: u32 = 1_000;
 
-/// All of it.
+/// The complete configuration.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RelayConfig {
-    /// Client addresses of some nodes.
+    /// The client addresses of one or more nodes.
     pub(crate) cluster: Vec<String>,
-    /// The folder with authority.pem, client.pem and client.key; without it the connection is plaintext.
+    /// The directory that holds authority.pem, client.pem and client.key. Without it, the connection is
+    /// plaintext.
     pub(crate) certificates: Option<PathBuf>,
-    /// The file with a bearer token.
+    /// The file that holds a bearer token.
     pub(crate) token: Option<PathBuf>,
-    /// Where positions and events that were set aside are kept.
+    /// The directory for positions and dead-lettered events.
     pub(crate) state: PathBuf,
-    /// Where `/metrics` and `/status` are.
+    /// The address that serves `/metrics` and `/status`.
     #[serde(default = "watch_address")]
     pub(crate) watch_address: SocketAddr,
-    /// The `source` of all events.
+    /// The `source` attribute of all events.
     pub(crate) source: Option<String>,
     #[serde(default)]
     pub(crate) webhook: Vec<WebhookConfig>,
@@ -52,13 +53,13 @@ fn watch_address() -> SocketAddr {
 pub(crate) struct WebhookConfig {
     pub(crate) name: String,
     pub(crate) url: String,
-    /// The file with the keys that sign: one a line, each signs.
+    /// The file of signing keys, one per line. Every key signs each request.
     pub(crate) secret: PathBuf,
-    /// Certificates of authorities to trust instead of the system's.
+    /// CA certificates to trust instead of the system's.
     pub(crate) authority: Option<PathBuf>,
     #[serde(default)]
     pub(crate) events: EventFilter,
-    /// Where it begins, the first time.
+    /// The position to start from on the first run.
     #[serde(default = "default_from")]
     pub(crate) from: String,
     #[serde(default = "parallel")]
@@ -91,7 +92,7 @@ fn answer_seconds_max() -> u64 {
     15
 }
 
-/// Apache Kafka.
+/// An Apache Kafka target.
 #[derive(Clone, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 #[cfg_attr(not(feature = "kafka"), allow(dead_code, reason = "read by builds with the feature"))]
@@ -99,22 +100,22 @@ pub(crate) struct KafkaConfig {
     /// Bootstrap servers.
     pub(crate) brokers: Vec<String>,
     pub(crate) topic: String,
-    /// The topic with the relay's position, which is this relay's alone.
+    /// The topic that stores the relay's position. It must be dedicated to this relay.
     pub(crate) positions: String,
     #[serde(default)]
     pub(crate) events: EventFilter,
-    /// Where it begins, the first time.
+    /// The position to start from on the first run.
     pub(crate) from: Option<String>,
-    /// Settings of librdkafka, by its own names.
+    /// Settings passed to librdkafka, under its own names.
     #[serde(default)]
     pub(crate) client: BTreeMap<String, String>,
 }
 
-/// Which events a target gets. What is left out is no test.
+/// Selects the events that a target receives. An omitted field matches everything.
 #[derive(Clone, Deserialize, Default, Debug)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct EventFilter {
-    /// Types, or their beginnings with a star.
+    /// Event types, or type prefixes followed by `*`.
     pub(crate) types: Vec<String>,
     pub(crate) accounts: Vec<String>,
     pub(crate) ledger: Option<u32>,
@@ -122,15 +123,15 @@ pub(crate) struct EventFilter {
     pub(crate) personal_texts: bool,
 }
 
-/// A mark on a balance.
+/// A balance threshold.
 #[derive(Clone, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ThresholdConfig {
     pub(crate) name: String,
     pub(crate) account: String,
-    /// ISO 4217 letters.
+    /// The ISO 4217 alphabetic code.
     pub(crate) currency: String,
-    /// In major units; one of the two.
+    /// The threshold in major units. Exactly one of `above` and `below` must be set.
     pub(crate) above: Option<String>,
     pub(crate) below: Option<String>,
 }
@@ -141,7 +142,7 @@ fn is_valid_name(text: &str) -> bool {
 }
 
 impl RelayConfig {
-    /// Reads and checks a file.
+    /// Reads and validates a configuration file.
     pub(crate) fn read(file: &Path) -> Result<Self, RelayError> {
         let text = std::fs::read_to_string(file)
             .map_err(|error| RelayError::usage(format!("{}: {error}", file.display())))?;
@@ -257,7 +258,7 @@ impl EventFilter {
         Ok(())
     }
 
-    /// Whether events of a type are wanted.
+    /// Returns whether the filter matches an event type.
     pub(crate) fn matches_type(&self, kind: &str) -> bool {
         let is_match = |pattern: &String| match pattern.strip_suffix('*') {
             Some(prefix) => kind.starts_with(prefix),
@@ -267,7 +268,8 @@ impl EventFilter {
     }
 }
 
-/// Where a mark is: the balance, credits less debits in minor units, and which side of it counts.
+/// A parsed balance threshold: the level (credits minus debits, in minor units) and the side that triggers
+/// it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Threshold {
     pub(crate) account: u128,
@@ -277,14 +279,14 @@ pub(crate) struct Threshold {
 }
 
 impl Threshold {
-    /// Whether a balance is on the side that the mark warns of.
+    /// Returns whether a balance is on the triggering side of the threshold.
     pub(crate) fn is_breached_by(&self, balance: i128) -> bool {
         if self.is_above { balance > self.minor } else { balance < self.minor }
     }
 }
 
 impl ThresholdConfig {
-    /// What it says.
+    /// Validates and parses the threshold.
     pub(crate) fn level(&self) -> Result<Threshold, String> {
         if !is_valid_name(&self.name) {
             return Err("name: use up to 64 letters, digits, - and _".to_owned());
@@ -314,7 +316,7 @@ mod tests {
 
     const EXAMPLE: &str = include_str!("../../examples/relay.toml");
 
-    /// The example with keys that are there, in a folder of its own.
+    /// Parses the modified example configuration in a temporary directory that contains its key file.
     fn parse(change: impl Fn(String) -> String) -> Result<RelayConfig, String> {
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("shop.secret"), "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLjSw\n")

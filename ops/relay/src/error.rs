@@ -1,10 +1,11 @@
-//! How `fen-relay` ends: exit codes as those of `fen`, and the sentence that goes to standard error.
+//! Fatal errors of `fen-relay`: an exit code, using the same codes as `fen`, and a message for standard
+//! error.
 
 use fen_api::ClientError;
 use std::fmt;
 use std::process::ExitCode;
 
-/// Why it stopped.
+/// The reason the relay stopped.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct RelayError {
     exit_code: u8,
@@ -12,22 +13,22 @@ pub(crate) struct RelayError {
 }
 
 impl RelayError {
-    /// The cluster or an endpoint says no.
+    /// Creates the error for a request that the cluster or an endpoint rejected.
     pub(crate) fn rejected(message: impl Into<String>) -> Self {
         Self { exit_code: 1, message: message.into() }
     }
 
-    /// The configuration or an argument is wrong.
+    /// Creates the error for an invalid configuration or argument.
     pub(crate) fn usage(message: impl Into<String>) -> Self {
         Self { exit_code: 2, message: message.into() }
     }
 
-    /// Something cannot be reached, read or written.
+    /// Creates the error for something that cannot be reached, read or written.
     pub(crate) fn unreachable(message: impl Into<String>) -> Self {
         Self { exit_code: 3, message: message.into() }
     }
 
-    /// How the process ends because of it.
+    /// Returns the process exit code.
     pub(crate) fn exit_code(&self) -> ExitCode {
         ExitCode::from(self.exit_code)
     }

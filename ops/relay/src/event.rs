@@ -1,7 +1,8 @@
-//! Changes of the books as `CloudEvents` 1.0 in JSON: `ops/relay/events.schema.json` describes them.
+//! Converts ledger changes to `CloudEvents` 1.0 in JSON, as described by `ops/relay/events.schema.json`.
 //!
-//! **Invariants.** The id of an event follows from its place in its shard's history, so a repeat bears the same one, whichever relay sends it.
-//! Personal texts, and the names of those who asked for something, are there only where the target asks for them.
+//! **Invariants.** An event's id is derived from its position in its shard's history, so a redelivery has the
+//! same id no matter which relay sends it. Personal text and the names of callers are included only if the
+//! target opts in.
 
 use crate::config::{EventFilter, Threshold};
 use fen_api::wire;
@@ -12,37 +13,39 @@ use fen_ledger::{Account, AccountId, Change, Transfer, TransferFlags};
 use jiff::Timestamp;
 use std::borrow::Cow;
 
-/// Fields of commands that hold texts which people wrote, or their names; `encoded` has the command's bytes, and so all of them.
+/// Command fields that contain user-written text or personal names. `encoded` holds the raw command, and
+/// therefore all of them.
 const PERSONAL_FIELDS: [&str; 6] = ["by", "encoded", "initiator", "message_id", "name", "who"];
-/// Commands that tell of nothing else.
+/// Commands that contain nothing but personal data.
 const PERSONAL_COMMANDS: [&str; 2] = ["caller", "grants"];
 
-/// An event, ready to be sent.
+/// An event that is ready to be sent.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct RelayEvent {
     pub(crate) id: String,
     pub(crate) shard: u32,
-    /// Whose it is; who pays comes first. Zero is nobody's.
+    /// The customer that the event concerns, with the payer taking precedence. Zero for none.
     pub(crate) customer: u128,
-    /// In nanoseconds since 1970; zero where it has none.
+    /// The event time in nanoseconds since the Unix epoch, or zero if it has none.
     pub(crate) time: u64,
     pub(crate) body: String,
 }
 
-/// A change as far as it has been looked at.
+/// The event fields extracted from a change.
 struct EventParts {
     kind: Cow<'static, str>,
     subject: String,
-    /// In nanoseconds since 1970.
+    /// The event time in nanoseconds since the Unix epoch.
     time: u64,
     accounts: Vec<u128>,
     data: String,
 }
 
-/// Who made the change, by its place: `1:5.2.77` of all shards' positions is shard 1's.
+/// The shard that made a change, and its position. In a position that covers all shards, `1:5.2.77` is the
+/// part for shard 1.
 struct EventPosition<'a> {
     shard: u32,
-    /// The shard's own position, `5.2.77`: records, accounts, stamp.
+    /// The shard's own position, such as `5.2.77`: record count, account count, timestamp.
     shard_position: &'a str,
     position: &'a str,
 }
@@ -59,22 +62,22 @@ impl<'a> EventPosition<'a> {
         format!("{}-{}", self.shard, self.shard_position.replace('.', "-"))
     }
 
-    /// Rises with each change of the shard.
+    /// Returns a sequence number that increases with each change of the shard.
     fn sequence(&self) -> u64 {
         self.shard_position.split('.').take(2).filter_map(|part| part.parse::<u64>().ok()).sum()
     }
 }
 
-/// Makes the events of one target.
+/// Builds the events for one target.
 #[derive(Clone)]
 pub(crate) struct EventWriter {
-    /// As a JSON string.
+    /// The `source` attribute, encoded as a JSON string.
     source: String,
     event_filter: EventFilter,
     accounts: Vec<u128>,
 }
 
-/// Whose an account is; the bank's own parts are nobody's.
+/// Returns the customer that owns an account, or zero for the bank's internal accounts.
 fn customer(account: u128) -> u128 {
     customer_of(AccountId::new(account)).map_or(0, u128::from)
 }
@@ -114,7 +117,7 @@ fn transfer_parts(kind: &'static str, record: &Transfer) -> EventParts {
 }
 
 impl EventWriter {
-    /// For a target that wants these.
+    /// Creates a writer for a target with the given filter.
     pub(crate) fn new(source: &str, event_filter: EventFilter) -> Self {
         let accounts = event_filter.accounts.iter().filter_map(|account| parse_id(account).ok()).collect();
         let mut text = String::new();
@@ -122,7 +125,7 @@ impl EventWriter {
         Self { source: text, event_filter, accounts }
     }
 
-    /// The event of a change; nothing where the target does not want it.
+    /// Builds the event for a change, or returns `None` if the target's filter excludes it.
     pub(crate) fn event(&self, shard: u32, position: &str, change: &Change) -> Option<RelayEvent> {
         let parts = match change {
             Change::Opened(account) => account_parts(account),
@@ -143,7 +146,7 @@ impl EventWriter {
         })
     }
 
-    /// What a command says, without texts that nobody asked for.
+    /// Extracts the event fields of a command, omitting personal text unless the target opted in.
     fn command_parts(&self, time: u64, data: &str) -> Option<EventParts> {
         let mut fields: serde_json::Map<String, serde_json::Value> = serde_json::from_str(data).ok()?;
         let op = fields.get("op").and_then(|op| op.as_str()).unwrap_or("other").to_owned();
@@ -168,7 +171,7 @@ impl EventWriter {
         })
     }
 
-    /// That a transfer has moved a balance over a mark.
+    /// Builds the event for a transfer that moved a balance across a threshold.
     pub(crate) fn threshold_event(
         &self,
         transfer: (u32, &str, &Transfer),
@@ -199,7 +202,7 @@ impl EventWriter {
         Some(self.finish(format!("{}-{name}", event_position.id()), &event_position, &parts))
     }
 
-    /// That a piece of history cannot be read.
+    /// Builds the event for an unreadable range of history.
     pub(crate) fn gap_event(&self, gap_event: &wire::Gap, position: &str) -> RelayEvent {
         let event_position = EventPosition::of(gap_event.shard, position);
         let mut data = format!(

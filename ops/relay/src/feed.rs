@@ -1,7 +1,8 @@
-//! Reads the feed of a cluster for one target, for as long as it takes: pages of events, each with the position behind it.
+//! Follows a cluster's change feed for one target indefinitely, producing pages of events, each with the
+//! position after it.
 //!
-//! A connection that is lost, a node that says nothing and a refusal are told within seconds, in the log and by `fen relay status`; then it is
-//! tried again. A slow target makes its reader wait, and nobody else.
+//! A lost connection, an unresponsive node or a rejection is reported within seconds, in the log and by
+//! `fen relay status`, and then retried. A slow target applies backpressure only to its own reader.
 
 use crate::config::EventFilter;
 use crate::event::{EventWriter, RelayEvent};
@@ -14,24 +15,25 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 use tokio::sync::mpsc;
 
-/// A cluster that tells nothing for so long is taken for lost: one that is well shows a sign of life every second.
+/// The feed is considered lost after this long without a page. A healthy cluster sends a heartbeat every
+/// second.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(8);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// No account and no transfer bears both: such a feed tells positions alone.
+/// A ledger and code that no account or transfer has, so that a feed filtered by them returns only positions.
 const MATCH_NOTHING: (u32, u32) = (u32::MAX, 65_535);
 
-/// Some events, and how far the feed is with them.
+/// A page of events and the feed position it reaches.
 #[derive(Debug)]
 pub(crate) struct EventPage {
     pub(crate) events: Vec<RelayEvent>,
-    /// Behind them.
+    /// The position after these events.
     pub(crate) position: String,
-    /// Whether they are all that there was.
+    /// Whether the page reached the end of the feed.
     pub(crate) is_end: bool,
     pub(crate) received_at: SystemTime,
 }
 
-/// See the module.
+/// Reads the change feed for one target. See the module documentation.
 #[derive(Clone)]
 pub(crate) struct EventReader {
     pub(crate) client: Client,
@@ -41,7 +43,7 @@ pub(crate) struct EventReader {
     pub(crate) status: Arc<TargetStatus>,
 }
 
-/// What is asked of the cluster for a target; the rest is chosen here.
+/// Builds the feed request for a target. The remaining filters are applied in the relay.
 pub(crate) fn request(event_filter: &EventFilter, from: &str, follow: bool) -> wire::FeedRequest {
     let product = event_filter.product.as_deref().and_then(|product| fen_json::parse_id(product).ok());
     wire::FeedRequest {
@@ -54,7 +56,7 @@ pub(crate) fn request(event_filter: &EventFilter, from: &str, follow: bool) -> w
     }
 }
 
-/// The position behind all that has happened.
+/// Returns the position of the current end of the feed.
 pub(crate) async fn end_position(client: &Client, event_filter: &EventFilter) -> Result<String, ClientError> {
     let (ledger, code) = MATCH_NOTHING;
     let ledger = Some(event_filter.ledger.unwrap_or(ledger));
@@ -67,7 +69,7 @@ pub(crate) async fn end_position(client: &Client, event_filter: &EventFilter) ->
     Ok(position)
 }
 
-/// Where a target begins the first time.
+/// Resolves the position from which a target starts on its first run.
 pub(crate) async fn start_position(client: &Client, event_filter: &EventFilter, from: &str) -> Result<String, ClientError> {
     match from {
         "now" => end_position(client, event_filter).await,
@@ -76,7 +78,7 @@ pub(crate) async fn start_position(client: &Client, event_filter: &EventFilter, 
     }
 }
 
-/// Whether the feed may be read: what the grants do not allow is said before anything begins.
+/// Checks that the feed can be read, so that missing permissions are reported before delivery starts.
 pub(crate) async fn check_access(client: &Client, event_filter: &EventFilter, from: &str) -> Result<(), RelayError> {
     let from = if from == "now" { "" } else { from };
     let request = wire::FeedRequest { limit: 1, ..request(event_filter, from, false) };
@@ -85,7 +87,7 @@ pub(crate) async fn check_access(client: &Client, event_filter: &EventFilter, fr
 }
 
 impl EventReader {
-    /// Begins to read. It ends when nobody takes the pages any more.
+    /// Spawns the reader task, which ends when the receiver is dropped.
     pub(crate) fn start(self) -> mpsc::Receiver<EventPage> {
         let (pages, receiver) = mpsc::channel(4);
         tokio::spawn(self.read(pages));
@@ -119,7 +121,7 @@ impl EventReader {
         }
     }
 
-    /// The events of a page, for this target.
+    /// Converts a feed page into this target's events.
     pub(crate) async fn events(&mut self, page: wire::FeedPage) -> EventPage {
         let received_at = SystemTime::now();
         let mut events = Vec::with_capacity(page.changes.len());
@@ -131,7 +133,7 @@ impl EventReader {
                         self.check_thresholds(message, record, &mut events).await;
                     }
                 }
-                // What a newer release tells of, a newer relay can say.
+                // A change kind from a newer release requires a newer relay.
                 Ok(None) => tracing::warn!(
                     position = message.position,
                     "a change of a kind that this release does not know"

@@ -1,10 +1,10 @@
-//! Apache Kafka: events go out in the order of the feed, each shard's to one partition, and the position behind them goes with them in one
-//! transaction. So each event is there once, whatever breaks between.
+//! Delivery to Apache Kafka. Events are produced in feed order, each shard's to one partition, in one
+//! transaction with the position after them. Delivery is therefore exactly-once, whatever fails in between.
 //!
-//! Several relays may be started. One delivers; the others see its position move, and take over when it stands still. Kafka refuses what one of
-//! them writes that was taken for dead and was not.
+//! Several relays can run at once. One delivers, while the others watch its position and take over when it
+//! stops advancing. Kafka fences a relay that was wrongly presumed dead.
 //!
-//! Limits: who reads the events does so with `isolation.level=read_committed`.
+//! Limits: consumers must read the events with `isolation.level=read_committed`.
 
 mod positions;
 
@@ -23,17 +23,17 @@ use std::time::{Duration, Instant, SystemTime};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
 
-/// For one answer of Kafka; what waits longer is asked again.
+/// Timeout for one Kafka request, after which it is retried.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// Events of a transaction at most, give or take a page.
+/// Maximum number of events per transaction, which may be exceeded by up to one page.
 const EVENTS_MAX: usize = 8_192;
-/// The position is written at least so often, so that others see who delivers.
+/// The position is written at least this often, as a heartbeat for standby relays.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
-/// A position that stands still for so long is a dead relay's.
+/// A relay whose position has not been written for this long is presumed dead.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// What librdkafka has to say by itself.
+/// Receives the log messages and errors of librdkafka.
 struct KafkaLog(Arc<TargetStatus>);
 
 impl ClientContext for KafkaLog {
@@ -51,13 +51,13 @@ impl ClientContext for KafkaLog {
 impl ProducerContext for KafkaLog {
     type DeliveryOpaque = ();
 
-    /// What was not taken, the end of the transaction tells.
+    /// Delivery failures are reported when the transaction is committed.
     fn delivery(&self, _result: &DeliveryResult<'_>, _opaque: ()) {}
 }
 
 type KafkaProducer = ThreadedProducer<KafkaLog>;
 
-/// Delivers until it is told to stop.
+/// Delivers events until it is stopped.
 pub(crate) async fn run(
     config: KafkaConfig,
     instance: String,
@@ -65,7 +65,7 @@ pub(crate) async fn run(
     stopped: watch::Receiver<bool>,
 ) {
     let target = KafkaTarget { config, instance, reader, runtime: Handle::current(), stopped };
-    // librdkafka waits by blocking.
+    // librdkafka calls are blocking.
     if let Err(error) = tokio::task::spawn_blocking(move || target.run()).await {
         tracing::error!(to = "kafka", %error, "the delivery broke off");
     }
@@ -73,19 +73,19 @@ pub(crate) async fn run(
 
 struct KafkaTarget {
     config: KafkaConfig,
-    /// This relay among others.
+    /// The id that distinguishes this relay from others.
     instance: String,
-    /// Copied for each attempt.
+    /// Cloned for each attempt.
     reader: EventReader,
     runtime: Handle,
     stopped: watch::Receiver<bool>,
 }
 
-/// What goes out in one transaction.
+/// The contents of one transaction.
 struct EventBatch {
     events: Vec<RelayEvent>,
     position: String,
-    /// When the cluster told it, if it was all that there was.
+    /// The time at which the last page was received, if it reached the end of the feed.
     caught_up_at: Option<SystemTime>,
 }
 
@@ -128,7 +128,7 @@ impl KafkaTarget {
         client_config
     }
 
-    /// One producer's life: it ends when the relay stops, or with what broke.
+    /// Runs one producer until the relay stops or an error occurs.
     fn attempt(&self) -> Result<(), String> {
         let positions = PositionTopic::open(&self.client_config(), &self.config.positions)?;
         let partitions = positions.partition_count(&self.config.topic)?;
@@ -136,7 +136,7 @@ impl KafkaTarget {
             return Ok(());
         }
         let mut client_config = self.client_config();
-        // The same for every relay that writes these positions: Kafka lets only the newest write.
+        // All relays that share this positions topic use the same id, so Kafka fences all but the newest.
         client_config.set("transactional.id", format!("fen-relay.{}", self.config.positions));
         let log = KafkaLog(self.reader.status.clone());
         let producer = KafkaProducer::from_config_and_context(&client_config, log).map_err(|error| error_message(&error))?;
@@ -155,7 +155,7 @@ impl KafkaTarget {
         self.deliver(&producer, partitions, position, &mut pages)
     }
 
-    /// Waits while another relay delivers; `false` where this one is told to stop.
+    /// Waits while another relay is delivering. Returns `false` if this relay is stopped first.
     fn wait_until_active(&self, positions: &PositionTopic) -> Result<bool, String> {
         let is_free = || {
             let last = positions.last()?;
@@ -184,7 +184,7 @@ impl KafkaTarget {
         Ok(true)
     }
 
-    /// Where it begins the first time.
+    /// Resolves the position to start from on the first run.
     fn start_position(&self, positions: &PositionTopic, partitions: i32) -> Result<String, String> {
         let topic = &self.config.topic;
         if self.config.from.is_none() && !positions.is_empty(topic, partitions)? {
@@ -219,7 +219,7 @@ impl KafkaTarget {
         self.transact(producer, partitions, &final_batch, true)
     }
 
-    /// What has come, or after a while nothing; `None` when it is time to stop.
+    /// Collects the available pages into a batch, which is empty after a timeout. Returns `None` on shutdown.
     fn collect_batch(&self, position: String, pages: &mut mpsc::Receiver<EventPage>) -> Option<EventBatch> {
         let mut batch = EventBatch { events: Vec::new(), position, caught_up_at: None };
         let mut stopped = self.stopped.clone();
@@ -240,8 +240,8 @@ impl KafkaTarget {
         Some(batch)
     }
 
-    /// Writes events and position, all or nothing. What Kafka gives back is written again; an error ends the producer, and the next one hears from
-    /// Kafka whether this was done.
+    /// Writes the events and the position atomically, retrying aborted transactions. Any other error ends the
+    /// producer; its successor learns from Kafka whether the transaction was committed.
     fn transact(
         &self,
         producer: &KafkaProducer,
@@ -291,7 +291,7 @@ impl KafkaTarget {
         self.with_retry(|| producer.commit_transaction(REQUEST_TIMEOUT))
     }
 
-    /// Queues a record; waits while the queue is full.
+    /// Enqueues a record, waiting while the queue is full.
     fn send(&self, producer: &KafkaProducer, mut record: BaseRecord<'_, String, String>) -> KafkaResult<()> {
         loop {
             match producer.send(record) {
@@ -307,7 +307,7 @@ impl KafkaTarget {
         }
     }
 
-    /// Asks again what Kafka has not answered in time.
+    /// Retries a Kafka call for as long as it fails with a retriable error, such as a timeout.
     fn with_retry(&self, call: impl Fn() -> KafkaResult<()>) -> KafkaResult<()> {
         loop {
             match call() {

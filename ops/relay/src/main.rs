@@ -1,16 +1,16 @@
-//! `fen-relay`: carries the change feed of a cluster to webhooks and to Apache Kafka. `fen relay` starts it.
+//! `fen-relay` delivers a cluster's change feed to webhooks and Apache Kafka. It is started by `fen relay`.
 //!
-//! | module | does |
+//! | module | purpose |
 //! |---|---|
-//! | [`config`], [`arguments`] | what it is told |
-//! | [`feed`] | reads the feed for a target; [`event`] makes its events, [`marks`] looks at balances |
-//! | [`webhook`] | signs, sends, tries again, sets aside |
-//! | `kafka` | events and the position behind them in one transaction |
-//! | [`state`] | one process delivers, others wait; how far each webhook is |
-//! | [`status`], [`watch`] | lag and troubles |
+//! | [`config`], [`arguments`] | configuration and command line |
+//! | [`feed`] | reads the feed for a target; [`event`] builds its events, [`marks`] checks balance thresholds |
+//! | [`webhook`] | signs, sends, retries and dead-letters |
+//! | `kafka` | writes events and the position after them in one transaction |
+//! | [`state`] | the lock that selects the active process; each webhook's position |
+//! | [`status`], [`watch`] | lag and errors |
 //!
-//! **Invariant.** The position in the feed is all that a target keeps, and it is kept after what lies before it was delivered, or in the same
-//! transaction: no event is lost. What is sent again bears the same id.
+//! **Invariant.** A target persists only its feed position, and does so after the preceding events were
+//! delivered or in the same transaction, so no event is lost. A redelivered event has the same id.
 
 mod arguments;
 mod cluster;
@@ -50,7 +50,7 @@ use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 use webhook::{Endpoint, DeadLetters, Webhook};
 
-/// How often a relay that waits looks whether the other one has ended.
+/// The interval at which a standby relay checks whether the active one has stopped.
 const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Carries the events of a cluster out.
@@ -79,7 +79,7 @@ fn main() -> ExitCode {
         .and_then(|runtime| runtime.block_on(run(&relay)));
     match result {
         Ok(output) => {
-            // Who closed the output has read enough.
+            // Ignore a closed pipe: the reader needs no more output.
             let _ignored = std::io::stdout().write_all(output.as_bytes());
             ExitCode::SUCCESS
         }
@@ -104,7 +104,7 @@ async fn run(relay: &FenRelay) -> Result<String, RelayError> {
     }
 }
 
-/// What all targets share.
+/// State shared by all targets.
 struct Delivery {
     config: RelayConfig,
     client: Client,
@@ -113,7 +113,7 @@ struct Delivery {
     board: Arc<StatusBoard>,
 }
 
-/// Delivers until it is told to stop.
+/// Delivers events until a shutdown signal arrives.
 async fn deliver(config: RelayConfig) -> Result<(), RelayError> {
     let (client, source) = cluster::connect(&config).await?;
     for webhook in &config.webhook {
@@ -149,7 +149,7 @@ async fn deliver(config: RelayConfig) -> Result<(), RelayError> {
             return Err(RelayError::unreachable("a target has stopped by itself; start the relay again"));
         }
     }
-    // Each keeps how far it is.
+    // Wait for each target to save its position.
     let _sent = stop.send(true);
     while targets.join_next().await.is_some() {}
     Ok(())
@@ -196,7 +196,7 @@ impl Delivery {
             position
         } else {
             let position = feed::start_position(&self.client, &config.events, &config.from).await?;
-            // So that it begins there, too, where it is stopped before the first event.
+            // Save the start position now, so that it also applies after a stop before the first event.
             state::write_position(&dir, &position).map_err(io_error)?;
             position
         };

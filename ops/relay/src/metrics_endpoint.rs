@@ -1,4 +1,4 @@
-//! What a running relay shows: `/metrics` for Prometheus and `/status`, which `fen relay status` reads.
+//! The metrics endpoint of a running relay: `/metrics` for Prometheus, and `/status` for `fen relay status`.
 
 use crate::error::RelayError;
 use crate::status::{RelayReport, StatusBoard, TargetReport};
@@ -17,7 +17,7 @@ use tokio::net::TcpListener;
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Shows it for as long as the process runs.
+/// Starts serving both endpoints for the lifetime of the process.
 pub(crate) async fn serve(address: SocketAddr, board: Arc<StatusBoard>) -> Result<(), RelayError> {
     let bind_error = |error| RelayError::unreachable(format!("watch_address {address}: {error}"));
     let listener = TcpListener::bind(address).await.map_err(bind_error)?;
@@ -36,7 +36,7 @@ pub(crate) async fn serve(address: SocketAddr, board: Arc<StatusBoard>) -> Resul
     Ok(())
 }
 
-/// Asks the relay that runs.
+/// Fetches the status of the running relay.
 pub(crate) async fn fetch_status(address: SocketAddr) -> Result<RelayReport, RelayError> {
     let no_response = |reason: String| {
         RelayError::unreachable(format!("no relay answers at {address}, its watch_address: {reason}"))
@@ -52,7 +52,7 @@ pub(crate) async fn fetch_status(address: SocketAddr) -> Result<RelayReport, Rel
     result.unwrap_or_else(|_elapsed| Err("nothing in time".to_owned())).map_err(no_response)
 }
 
-/// The same for people.
+/// Formats a status report as human-readable text.
 pub(crate) fn format_report(report: &RelayReport) -> String {
     if !report.active {
         return "it waits: another relay delivers, and this one takes over when that ends\n".to_owned();

@@ -1,4 +1,4 @@
-//! `fen relay replay`: sends events to a webhook again, each once, while the relay may go on with its own.
+//! `fen relay replay`: resends events to a webhook, with one attempt each, while the relay may keep running.
 
 use crate::arguments::ReplayArguments;
 use crate::cluster::connect;
@@ -12,7 +12,7 @@ use crate::status::StatusBoard;
 use crate::webhook::{Endpoint, DeadLetters};
 use std::io;
 
-/// Sends what was set aside, or all since a position.
+/// Resends the dead-lettered events, or all events after a position.
 pub(crate) async fn run(config: &RelayConfig, replay: &ReplayArguments) -> Result<String, RelayError> {
     let webhook = config.webhook.iter().find(|webhook| webhook.name == replay.webhook).ok_or_else(|| {
         let names: Vec<&str> = config.webhook.iter().map(|webhook| webhook.name.as_str()).collect();

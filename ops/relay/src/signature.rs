@@ -1,16 +1,17 @@
-//! Signatures of webhooks, by the scheme of the Standard Webhooks specification: HMAC-SHA256 over id, time and body.
+//! Webhook signatures according to the Standard Webhooks specification: HMAC-SHA256 over the id, timestamp
+//! and body.
 //!
-//! Several keys sign at the same time, so that an endpoint can change its own while events go on.
+//! Several keys can sign at once, so that an endpoint can rotate its key without interrupting delivery.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use ring::hmac;
 use std::path::Path;
 
-/// In front of each key.
+/// The prefix of every key.
 const PREFIX: &str = "whsec_";
 
-/// The keys of an endpoint. Debug output does not tell them.
+/// The signing keys of an endpoint. They are omitted from debug output.
 pub(crate) struct SigningKeys(Vec<hmac::Key>);
 
 fn parse_key(line: &str) -> Result<hmac::Key, String> {
@@ -24,7 +25,7 @@ fn parse_key(line: &str) -> Result<hmac::Key, String> {
 }
 
 impl SigningKeys {
-    /// Those in a file, one a line.
+    /// Reads keys from a file, one per line.
     pub(crate) fn read(file: &Path) -> Result<Self, String> {
         let text = std::fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))?;
         Self::parse(&text).map_err(|error| format!("{}: {error}", file.display()))
@@ -36,7 +37,7 @@ impl SigningKeys {
         if keys.is_empty() { Err("there is no key in it".to_owned()) } else { Ok(Self(keys)) }
     }
 
-    /// What `webhook-signature` says of a message: a signature by each key.
+    /// Returns the `webhook-signature` header value for a message: one signature per key.
     pub(crate) fn sign(&self, id: &str, seconds: u64, body: &str) -> String {
         let text = format!("{id}.{seconds}.{body}");
         let sign = |key| format!("v1,{}", BASE64_STANDARD.encode(hmac::sign(key, text.as_bytes())));
@@ -48,7 +49,7 @@ impl SigningKeys {
 mod tests {
     use super::*;
 
-    /// The example that the specification's own libraries test themselves with.
+    /// Uses the test vector of the specification's reference libraries.
     #[test]
     fn signature_matches_the_specification() {
         let keys = SigningKeys::parse("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();

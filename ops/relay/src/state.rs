@@ -1,20 +1,21 @@
-//! The relay's folder: who is at work, how far each webhook is, and the relay's own name.
+//! The relay's state directory: the lock of the active process, each webhook's position and the relay's
+//! instance id.
 //!
-//! **Invariants.** One process at a time holds the folder; others wait, and take over when it ends, however it ends. A position is there whole, the old
-//! or the new one.
+//! **Invariants.** Only one process holds the directory at a time. Others wait and take over when it exits,
+//! for any reason. Positions are replaced atomically.
 
 use crate::error::RelayError;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-/// See the module.
+/// The relay's state directory. See the module documentation.
 pub(crate) struct StateDir {
     path: PathBuf,
     lock: File,
 }
 
-/// Writes a file so that it is there whole and survives a loss of power.
+/// Writes a file atomically and durably.
 pub(crate) fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
     let dir = path.parent().unwrap_or(Path::new("."));
     let mut file = tempfile::NamedTempFile::new_in(dir)?;
@@ -29,7 +30,7 @@ fn io_error(path: &Path, error: &io::Error) -> RelayError {
 }
 
 impl StateDir {
-    /// Opens the folder, and makes it where there is none.
+    /// Opens the directory, creating it if necessary.
     pub(crate) fn open(path: &Path) -> Result<Self, RelayError> {
         let file = path.join("lock");
         let open = || {
@@ -40,7 +41,7 @@ impl StateDir {
         Ok(Self { path: path.to_owned(), lock })
     }
 
-    /// Whether this process is the one at work from now on.
+    /// Tries to lock the directory and returns whether this process is now the active one.
     pub(crate) fn try_lock(&self) -> Result<bool, RelayError> {
         match self.lock.try_lock() {
             Ok(()) => Ok(true),
@@ -49,7 +50,7 @@ impl StateDir {
         }
     }
 
-    /// What tells this relay from others that deliver to the same Kafka.
+    /// Returns the id that distinguishes this relay from others that deliver to the same Kafka cluster.
     #[cfg(feature = "kafka")]
     pub(crate) fn instance_id(&self) -> Result<String, RelayError> {
         let file = self.path.join("instance");
@@ -64,7 +65,7 @@ impl StateDir {
         }
     }
 
-    /// The folder of a webhook.
+    /// Returns the state directory of a webhook.
     pub(crate) fn webhook_dir(&self, name: &str) -> Result<PathBuf, RelayError> {
         let dir = self.path.join("webhooks").join(name);
         std::fs::create_dir_all(&dir).map_err(|error| io_error(&dir, &error))?;
@@ -72,7 +73,7 @@ impl StateDir {
     }
 }
 
-/// How far a webhook is; nothing before the first time.
+/// Reads a webhook's position, or returns `None` before its first run.
 pub(crate) fn read_position(dir: &Path) -> Result<Option<String>, RelayError> {
     let file = dir.join("position");
     match std::fs::read_to_string(&file) {
@@ -82,7 +83,7 @@ pub(crate) fn read_position(dir: &Path) -> Result<Option<String>, RelayError> {
     }
 }
 
-/// Keeps how far a webhook is.
+/// Persists a webhook's position.
 pub(crate) fn write_position(dir: &Path, position: &str) -> io::Result<()> {
     write_atomically(&dir.join("position"), &format!("{position}\n"))
 }

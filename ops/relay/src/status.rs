@@ -1,7 +1,7 @@
-//! How far each target is and what troubles it: for the log, for Prometheus, and for `fen relay status`.
+//! The progress and errors of each target, for the log, Prometheus and `fen relay status`.
 //!
-//! A target's **lag** is the time since it had all that had happened. It grows for whatever reason events wait: a dead endpoint, a lost cluster, more
-//! events than the endpoint takes.
+//! A target's **lag** is the time since it was last caught up. It grows whenever events are delayed, whether
+//! by a dead endpoint, an unreachable cluster or more events than the endpoint can accept.
 
 use serde::{Deserialize, Serialize};
 use std::fmt::Write as _;
@@ -9,36 +9,37 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// A target that was told of everything so lately is up to date: the cluster says so every second or two.
+/// A target that was caught up within this many seconds is up to date. The cluster reports the end of the
+/// feed every one or two seconds.
 const LAG_SECONDS: u64 = 5;
 
-/// All targets of this process.
+/// The status of all targets of this process.
 #[derive(Default)]
 pub(crate) struct StatusBoard {
     is_active: AtomicBool,
     targets: Mutex<Vec<Arc<TargetStatus>>>,
 }
 
-/// One target.
+/// The status of one target.
 pub(crate) struct TargetStatus {
     name: String,
     state: Mutex<TargetState>,
 }
 
 struct TargetState {
-    /// Whether it had all since this process began.
+    /// Whether the target has been caught up at any time since this process started.
     has_caught_up: bool,
     caught_up_at: SystemTime,
     delivered: u64,
     failures: u64,
     dead_lettered: u64,
     position: String,
-    /// What is wrong with the cluster, and what with the target.
+    /// The current cluster error and the current target error, if any.
     cluster_error: Option<String>,
     target_error: Option<String>,
 }
 
-/// A target as `/status` tells it.
+/// A target's entry in the `/status` response.
 #[derive(Clone, Serialize, Deserialize, Debug)]
 pub(crate) struct TargetReport {
     pub(crate) target: String,
@@ -51,15 +52,15 @@ pub(crate) struct TargetReport {
     pub(crate) trouble: Option<String>,
 }
 
-/// What `/status` tells.
+/// The `/status` response.
 #[derive(Clone, Serialize, Deserialize, Debug)]
 pub(crate) struct RelayReport {
-    /// Whether this process delivers; else it waits for another one to end.
+    /// Whether this process is delivering, as opposed to being on standby.
     pub(crate) active: bool,
     pub(crate) targets: Vec<TargetReport>,
 }
 
-/// A figure of a target.
+/// Extracts a metric from a target's report.
 type TargetMetric = fn(&TargetReport) -> u64;
 
 fn locked<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -67,12 +68,12 @@ fn locked<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl StatusBoard {
-    /// Whether this process delivers.
+    /// Sets whether this process is delivering.
     pub(crate) fn set_active(&self, is_active: bool) {
         self.is_active.store(is_active, Ordering::Relaxed);
     }
 
-    /// A further target.
+    /// Registers a target.
     pub(crate) fn add(&self, name: &str) -> Arc<TargetStatus> {
         let state = TargetState {
             has_caught_up: false,
@@ -89,13 +90,13 @@ impl StatusBoard {
         status
     }
 
-    /// All of it.
+    /// Returns the status of all targets.
     pub(crate) fn report(&self) -> RelayReport {
         let targets = locked(&self.targets).iter().map(|target| target.report()).collect();
         RelayReport { active: self.is_active.load(Ordering::Relaxed), targets }
     }
 
-    /// The same for Prometheus.
+    /// Renders the status in the Prometheus text format.
     pub(crate) fn metrics(&self) -> String {
         let report = self.report();
         let mut out = format!(
@@ -126,7 +127,7 @@ impl StatusBoard {
 }
 
 impl TargetStatus {
-    /// The target took events, all up to a position.
+    /// Records that the target has accepted all events up to `position`.
     pub(crate) fn record_position(&self, position: &str, caught_up_at: Option<SystemTime>) {
         let mut state = locked(&self.state);
         position.clone_into(&mut state.position);
@@ -135,7 +136,8 @@ impl TargetStatus {
         }
     }
 
-    /// An event of this time, in nanoseconds since 1970, waits: a relay that begins anew lags as far as the one before it.
+    /// Records the time of a pending event, in nanoseconds since the Unix epoch, so that a restarted relay
+    /// reports the same lag as its predecessor.
     pub(crate) fn record_pending(&self, time: u64) {
         let mut state = locked(&self.state);
         if !state.has_caught_up && time > 0 {
@@ -143,38 +145,38 @@ impl TargetStatus {
         }
     }
 
-    /// It took so many events.
+    /// Records that the target accepted `events` events.
     pub(crate) fn record_delivered(&self, events: u64) {
         locked(&self.state).delivered += events;
         self.set_target_error(None);
     }
 
-    /// So many events are set aside.
+    /// Sets the number of dead-lettered events.
     pub(crate) fn set_dead_lettered(&self, events: u64) {
         locked(&self.state).dead_lettered = events;
     }
 
-    /// A try failed.
+    /// Records a failed attempt.
     pub(crate) fn record_failure(&self, error: String) {
         locked(&self.state).failures += 1;
         self.set_target_error(Some(error));
     }
 
-    /// What is wrong with the target; nothing where it is well.
+    /// Sets the target's current error, or clears it with `None`.
     pub(crate) fn set_target_error(&self, error: Option<String>) {
         let mut state = locked(&self.state);
         self.log_change(state.target_error.as_deref(), error.as_deref(), "it takes events again");
         state.target_error = error;
     }
 
-    /// What is wrong with the cluster; nothing where it is well.
+    /// Sets the cluster's current error, or clears it with `None`.
     pub(crate) fn set_cluster_error(&self, error: Option<String>) {
         let mut state = locked(&self.state);
         self.log_change(state.cluster_error.as_deref(), error.as_deref(), "the cluster is there again");
         state.cluster_error = error;
     }
 
-    /// Each trouble is logged once.
+    /// Logs only changes, so that each error is logged once.
     fn log_change(&self, previous: Option<&str>, current: Option<&str>, recovery_message: &str) {
         match current {
             Some(error) if previous != current => tracing::warn!(to = self.name, "{error}"),

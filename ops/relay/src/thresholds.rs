@@ -1,7 +1,8 @@
-//! Marks on balances: which transfer moved a balance over one.
+//! Balance thresholds ("marks"): detects the transfer that moves a balance across one.
 //!
-//! Nothing is kept about them. What an account had before the first transfer that a stream tells of it, its statement says; from there on the
-//! transfers are added up. So a mark follows from history alone, and is the same when it is told again.
+//! No state is persisted. The balance before an account's first transfer in the stream comes from its
+//! statement, and later transfers are added to it. Threshold events therefore depend only on history and are
+//! identical on redelivery.
 
 use crate::config::{ThresholdConfig, Threshold};
 use fen_api::{Client, ClientError};
@@ -9,7 +10,7 @@ use fen_book::movement::Movement;
 use fen_ledger::{AccountId, Amount, Direction, Period, Timestamp, StatementQuery, Transfer};
 use std::collections::BTreeMap;
 
-/// The marks, and what their accounts have as far as it is known: by which shard, and how much.
+/// The thresholds and, where known, the shard and running balance of their accounts.
 #[derive(Clone)]
 pub(crate) struct ThresholdTracker {
     client: Client,
@@ -17,7 +18,7 @@ pub(crate) struct ThresholdTracker {
     balances: BTreeMap<u128, (u32, i128)>,
 }
 
-/// A mark that a balance has passed.
+/// A threshold that a balance has crossed.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct CrossedThreshold {
     pub(crate) name: String,
@@ -29,7 +30,7 @@ fn signed(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap_or(i128::MAX)
 }
 
-/// Those of an account's marks that lie between two balances.
+/// Returns the thresholds of an account that are crossed between two balances.
 fn crossed_thresholds(marks: &[(String, Threshold)], account: u128, before: i128, after: i128) -> Vec<CrossedThreshold> {
     let of_account = marks.iter().filter(|(_, level)| level.account == account);
     let crossed_thresholds = of_account.filter(|(_, level)| !level.is_breached_by(before) && level.is_breached_by(after));
@@ -37,13 +38,13 @@ fn crossed_thresholds(marks: &[(String, Threshold)], account: u128, before: i128
 }
 
 impl ThresholdTracker {
-    /// For one stream of events.
+    /// Creates a tracker for one event stream.
     pub(crate) fn new(client: Client, marks: &[ThresholdConfig]) -> Self {
         let marks = marks.iter().filter_map(|mark| Some((mark.name.clone(), mark.level().ok()?)));
         Self { client, marks: marks.collect(), balances: BTreeMap::new() }
     }
 
-    /// Which marks a transfer has moved its accounts over. It may be asked again where it fails.
+    /// Applies a transfer and returns the thresholds that its accounts crossed. Safe to retry after an error.
     pub(crate) async fn apply_transfer(
         &mut self,
         shard: u32,
@@ -69,7 +70,7 @@ impl ThresholdTracker {
         Ok(crossed)
     }
 
-    /// What an account had before a stamp: credits less debits.
+    /// Returns an account's balance (credits minus debits) just before a timestamp.
     async fn balance_before(&self, account: u128, timestamp: Timestamp) -> Result<i128, ClientError> {
         let max = Timestamp::new(timestamp.get().saturating_sub(1));
         let request = StatementQuery {

@@ -1,6 +1,8 @@
-//! Webhooks: each endpoint has its own way through the feed, so that a dead one holds up nobody else.
+//! Webhook delivery. Each endpoint has its own position in the feed, so a dead endpoint does not block the
+//! others.
 //!
-//! An event that is not taken is tried again after pauses that grow; after the last try it is set aside in a file, and the next ones go on.
+//! An event that is not accepted is retried with exponential backoff. After the last attempt it is
+//! dead-lettered to a file, and delivery continues with the next events.
 
 mod endpoint;
 mod dead_letters;
@@ -22,27 +24,27 @@ use tokio::task::JoinSet;
 use window::{DeliveryPosition, DeliveryWindow};
 
 const BACKOFF_INITIAL: Duration = Duration::from_secs(1);
-/// The position is kept so often at most: what came after it is sent again after a crash.
+/// Minimum interval between position writes. Events after the saved position are redelivered after a crash.
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What it takes to deliver to one endpoint.
+/// The state needed to deliver to one endpoint.
 pub(crate) struct Webhook {
     pub(crate) config: WebhookConfig,
     pub(crate) endpoint: Endpoint,
-    /// Its own folder in the relay's.
+    /// The webhook's subdirectory of the relay's state directory.
     pub(crate) dir: PathBuf,
     pub(crate) dead_letters: DeadLetters,
     pub(crate) status: Arc<TargetStatus>,
 }
 
-/// Which position is kept, and when it was.
+/// The last saved position and the time of saving.
 struct SavedPosition {
     text: String,
     saved_at: Instant,
 }
 
 impl Webhook {
-    /// Delivers what comes, until it is told to stop.
+    /// Delivers incoming pages until it is stopped.
     pub(crate) async fn run(self, mut pages: mpsc::Receiver<EventPage>, mut stop: watch::Receiver<bool>) {
         let webhook = Arc::new(self);
         let (mut window, mut tasks) = (DeliveryWindow::default(), JoinSet::new());
@@ -57,7 +59,7 @@ impl Webhook {
                 },
                 Some(result) = tasks.join_next() => match result {
                     Ok(page) => window.mark_done(page),
-                    // What it was to send is sent again from the position that is kept.
+                    // The task's event will be redelivered from the saved position.
                     Err(error) => {
                         tracing::error!(to = webhook.config.name, %error, "a delivery broke off");
                         break;
@@ -93,11 +95,11 @@ impl Webhook {
         }
         saved.saved_at = Instant::now();
         self.status.record_position(&position, had_all_at);
-        // Another process may have sent them again.
+        // Another process may have replayed the dead-lettered events.
         self.status.set_dead_lettered(self.dead_letters.count());
     }
 
-    /// Sends an event until it is taken or set aside.
+    /// Sends an event until it is accepted or dead-lettered.
     async fn deliver(&self, event: &RelayEvent) {
         let backoff_max = Duration::from_secs(self.config.pause_seconds_max);
         let (mut backoff, mut attempts) = (BACKOFF_INITIAL, 0);

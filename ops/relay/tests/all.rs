@@ -1,5 +1,5 @@
-//! What `fen-relay` says when it cannot begin, and how it ends then. With a cluster, endpoints and a broker it is tried by
-//! `ops/relay/check/check.py`.
+//! Tests the messages and exit codes of `fen-relay` when it cannot start. `ops/relay/check/check.py` tests it
+//! with a cluster, endpoints and a broker.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -26,7 +26,7 @@ fn run_with_config(text: &str, arguments: &[&str]) -> (Option<i32>, String) {
     (output.status.code(), String::from_utf8(output.stderr).unwrap())
 }
 
-/// An address where nobody listens.
+/// Returns an address with no listener.
 fn unused_address() -> String {
     std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string()
 }

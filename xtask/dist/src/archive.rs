@@ -1,4 +1,4 @@
-//! tar archives, and the tarball for systems without packages.
+//! Tar archives, and the tarball for systems without a package manager.
 
 use crate::contents::{PackageFile, gzip};
 use crate::{PackageError, Release};
@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use tar::{Builder, EntryType, Header};
 
-/// Whose files and folders are, where they are not root's.
+/// The user and group id of files and directories that root does not own.
 pub(crate) const FEN_UID: u64 = 10_001;
 
-/// A tar archive that tells nothing of the machine on which it was made.
+/// A reproducible tar archive that contains no details of the build machine.
 pub(crate) struct Archive {
     builder: Builder<Vec<u8>>,
     directories: BTreeSet<String>,
@@ -26,7 +26,7 @@ impl Archive {
         Ok(self.builder.append_data(header, path, bytes)?)
     }
 
-    /// A folder, and those above it that are not there yet.
+    /// Adds a directory and any missing parent directories.
     pub(crate) fn add_directory(&mut self, path: &str, mode: u32, owner: u64) -> Result<(), PackageError> {
         if let Some((parent, _)) = path.trim_end_matches('/').rsplit_once('/')
             && !self.directories.contains(parent)
@@ -45,7 +45,7 @@ impl Archive {
         Ok(())
     }
 
-    /// A file of root's, and the folders above it.
+    /// Adds a file owned by root, and its parent directories.
     pub(crate) fn add_file(&mut self, path: &str, mode: u32, bytes: &[u8]) -> Result<(), PackageError> {
         if let Some((parent, _)) = path.rsplit_once('/')
             && parent != "."
@@ -64,7 +64,8 @@ impl Archive {
     }
 }
 
-/// `fen-VERSION-MACHINE-linux.tar.gz`: what a package has, in one folder, to be copied to `/` or `/usr/local` or run in place.
+/// Builds `fen-VERSION-MACHINE-linux.tar.gz`: the package contents in one directory, which can be copied to
+/// `/` or `/usr/local` or run in place.
 pub(crate) fn tarball(release: &Release, files: &[PackageFile], out: &Path) -> Result<PathBuf, PackageError> {
     let name = format!("fen-{}-{}-linux", release.version, release.machine);
     let mut archive = Archive::new();

@@ -1,4 +1,4 @@
-//! The files of every package, at the places where a system looks for them.
+//! The files included in every package, at their standard system paths.
 
 use crate::{PackageError, Release, run_fen};
 use flate2::{Compression, GzBuilder};
@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 /// A file of the package.
 pub(crate) struct PackageFile {
-    /// From the root, without its slash.
+    /// The path relative to the root, without a leading slash.
     pub(crate) path: String,
     pub(crate) mode: u32,
     pub(crate) bytes: Vec<u8>,
@@ -15,10 +15,10 @@ pub(crate) struct PackageFile {
 
 const FILE_MODE: u32 = 0o644;
 const EXECUTABLE_MODE: u32 = 0o755;
-/// Where documents lie.
+/// The documentation directory.
 const DOC: &str = "usr/share/doc/fen";
 
-/// What is taken from the sources as it is: from there, to here.
+/// Files copied unchanged from the source tree, as (source, destination) pairs.
 const COPIED_FILES: &[(&str, &str)] = &[
     ("LICENSE", "usr/share/doc/fen/copyright"),
     ("README.md", "usr/share/doc/fen/README.md"),
@@ -32,7 +32,7 @@ const COPIED_FILES: &[(&str, &str)] = &[
     ("ops/deploy/node.toml", "usr/share/doc/fen/examples/node.toml"),
 ];
 
-/// Folders whose files are examples or for other tools.
+/// Directories of examples and of files for other tools.
 const COPIED_DIRECTORIES: &[(&str, &str)] = &[
     ("ops/examples", "usr/share/doc/fen/examples"),
     ("ops/examples/decisions", "usr/share/doc/fen/examples/decisions"),
@@ -64,14 +64,14 @@ fn read(path: &Path) -> Result<Vec<u8>, PackageError> {
     Ok(std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?)
 }
 
-/// gzip without time and name, so that the same bytes go in and out.
+/// Compresses with gzip, omitting the time and file name so that the output is reproducible.
 pub(crate) fn gzip(bytes: &[u8]) -> Result<Vec<u8>, PackageError> {
     let mut writer = GzBuilder::new().mtime(0).write(Vec::new(), Compression::new(6));
     writer.write_all(bytes)?;
     Ok(writer.finish()?)
 }
 
-/// All files, by path.
+/// Returns all package files, sorted by path.
 pub(crate) fn files(release: &Release) -> Result<Vec<PackageFile>, PackageError> {
     let sources = sources();
     let mut files =
@@ -101,7 +101,7 @@ pub(crate) fn files(release: &Release) -> Result<Vec<PackageFile>, PackageError>
     Ok(files)
 }
 
-/// The manual: a page for each command, as `fen manual` writes them.
+/// Returns the man pages that `fen manual` generates, one per command.
 fn pages(release: &Release) -> Result<Vec<PackageFile>, PackageError> {
     let directory = std::env::temp_dir().join(format!("fen-manual-{}", std::process::id()));
     let path = directory.to_str().ok_or("the folder for temporary files has a name that is no text")?;

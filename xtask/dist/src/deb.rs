@@ -5,14 +5,14 @@ use crate::contents::{PackageFile, gzip};
 use crate::{PackageError, Release};
 use std::path::{Path, PathBuf};
 
-/// What runs when the package is installed: see the files themselves.
+/// The maintainer scripts that run during installation and removal. Each file documents itself.
 const SCRIPTS: &[(&str, &str)] = &[
     ("postinst", include_str!("../../../ops/deploy/package/postinst")),
     ("prerm", include_str!("../../../ops/deploy/package/prerm")),
     ("postrm", include_str!("../../../ops/deploy/package/postrm")),
 ];
 
-/// Debian's word for the processor.
+/// Returns Debian's name for the CPU architecture.
 fn architecture(machine: &str) -> &str {
     match machine {
         "x86_64" => "amd64",
@@ -21,7 +21,7 @@ fn architecture(machine: &str) -> &str {
     }
 }
 
-/// The newest version of the C library that the program asks for, as its symbols name it.
+/// Returns the newest glibc version that the program's symbols require.
 fn libc_version(program: &[u8]) -> Option<(u32, u32)> {
     const NAME: &[u8] = b"GLIBC_";
     let versions =
@@ -51,7 +51,7 @@ fn control(release: &Release, files: &[PackageFile]) -> Result<String, PackageEr
     ))
 }
 
-/// One member of an `ar` archive.
+/// Appends one member to an `ar` archive.
 fn append_member(archive: &mut Vec<u8>, name: &str, bytes: &[u8]) {
     let header = format!("{name:<16}{:<12}{:<6}{:<6}{:<8}{:<10}`\n", 0, 0, 0, "100644", bytes.len());
     archive.extend_from_slice(header.as_bytes());

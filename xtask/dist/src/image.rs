@@ -1,7 +1,7 @@
-//! The container image: one layer with the program, the libraries that it is linked with, and nothing else.
+//! The container image: a single layer with only the program and the libraries that it links to.
 //!
-//! The archive is an OCI image layout (image-spec 1.1) with the `manifest.json` that older engines look for, as `docker save`
-//! writes it: `docker load`, `podman load` and `skopeo` take it.
+//! The archive is an OCI image layout (image-spec 1.1) plus the `manifest.json` that older engines expect, in
+//! the format of `docker save`. `docker load`, `podman load` and `skopeo` accept it.
 
 use crate::archive::{Archive, FEN_UID};
 use crate::contents::{PackageFile, gzip};
@@ -18,7 +18,7 @@ fn hash(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes))
 }
 
-/// The libraries that a program needs, as the loader of this machine finds them.
+/// Returns the shared libraries that a program needs, as resolved by this machine's loader.
 fn libraries(program: &Path) -> Result<Vec<String>, PackageError> {
     let output = Command::new("ldd").arg(program).output().map_err(|error| format!("ldd: {error}"))?;
     let text = String::from_utf8(output.stdout)?;

@@ -1,8 +1,9 @@
-//! `cargo xtask dist`: one binary, packed as a tarball, a Debian package and an OCI image, and each of them tried.
+//! `cargo xtask dist`: packages one binary as a tarball, a Debian package and an OCI image, and smoke-tests
+//! each.
 //!
-//! The three have the same files ([`contents`]); what differs is how they are wrapped. Archives bear no time and no owner of
-//! the machine that made them: the same binary gives the same packages. It needs no packaging tool; only the trial of the
-//! Debian package calls `dpkg`.
+//! All three contain the same files ([`contents`]) and differ only in packaging. The archives contain no
+//! times or owners from the build machine, so the same binary yields the same packages. No packaging tool is
+//! needed; only the smoke test of the Debian package calls `dpkg`.
 
 mod archive;
 mod contents;
@@ -14,20 +15,20 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 
-/// What stops the making of a package; the words name the file.
+/// A packaging error. The message names the file.
 type PackageError = Box<dyn Error>;
 
-/// What is packed.
+/// The release to package.
 struct Release {
     /// The binary.
     program: PathBuf,
-    /// As `fen --version` says.
+    /// The version, as printed by `fen --version`.
     version: String,
-    /// The processor, as Rust and `uname` call it.
+    /// The CPU architecture, as named by Rust and `uname`.
     machine: &'static str,
 }
 
-/// Runs `fen`, which must succeed, and gives what it printed.
+/// Runs `fen`, which must succeed, and returns its standard output.
 fn run_fen(program: &Path, arguments: &[&str]) -> Result<Vec<u8>, PackageError> {
     let output = Command::new(program).args(arguments).output();
     let output = output.map_err(|error| format!("{}: {error}", program.display()))?;

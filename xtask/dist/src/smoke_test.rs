@@ -1,4 +1,4 @@
-//! Each package is installed in a place of its own and does some work there.
+//! Smoke tests: installs each package in an isolated location and runs a small workload.
 
 use crate::contents::sources;
 use crate::{PackageError, archive::FEN_UID};
@@ -9,7 +9,7 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// A folder that goes when the trial ends.
+/// A temporary directory that is removed when the smoke test ends.
 struct TempDirectory(PathBuf);
 
 impl TempDirectory {
@@ -28,7 +28,8 @@ impl Drop for TempDirectory {
     }
 }
 
-/// What a customer does on the first day; `fen` is the program as it is called there, with its first words.
+/// Runs a basic first-day workload. `fen` is the command prefix that invokes the program in this
+/// installation.
 fn run_workload(fen: &[&str], data_directory: &str) -> Result<(), PackageError> {
     let call = |arguments: &[&str], input: &str| -> Result<String, PackageError> {
         let mut command = Command::new(fen[0]);
@@ -71,7 +72,8 @@ fn path_str(path: &Path) -> Result<&str, PackageError> {
     Ok(path.to_str().ok_or("a path that is no text")?)
 }
 
-/// Lays the image's layers over each other, as an engine does, and runs the program with that as its root.
+/// Unpacks the image's layers in order, as a container engine does, and runs the program with the result as
+/// its root.
 fn test_image(package: &Path) -> Result<(), PackageError> {
     let scratch = TempDirectory::new("image")?;
     unpack(package, &scratch.0)?;
@@ -95,13 +97,14 @@ fn test_image(package: &Path) -> Result<(), PackageError> {
     run_workload(&["chroot", &user, path_str(&root)?, "/usr/bin/fen"], "/var/lib/fen/books")
 }
 
-/// Whether a system of its own can be had for a trial; root in a container may lack the right, too.
+/// Returns whether a private mount namespace can be created for a smoke test. Even root may lack this
+/// privilege in a container.
 fn can_mount() -> bool {
     let result = Command::new("unshare").args(["--mount", "true"]).stderr(Stdio::null()).status();
     result.is_ok_and(|status| status.success())
 }
 
-/// Tries the tarball, the Debian package and the image.
+/// Smoke-tests the tarball, the Debian package and the image.
 pub(crate) fn run(packages: &[PathBuf]) -> Result<(), PackageError> {
     let [tarball, deb, image] = packages else { return Err("there are three packages".into()) };
     test_tarball(tarball)?;

@@ -1,12 +1,13 @@
-//! Where the lines of a closed file are that name somebody or something: so that a year's answer about one customer takes as many reads as
-//! there are files, and not as there are lines.
+//! The index of a closed log file, which maps principals and subjects to line offsets. A query for one
+//! customer over a year then costs reads proportional to the number of files, not lines.
 //!
 //! ```text
 //! FENAUDX1   how many entries, as u64
 //! fences     the key of every 1,024th entry, as u32
 //! entries    key and offset of a line, both u32, rising
 //! ```
-//! A key is a hash: a line that is found by one is held against the query all the same. The file can be made again at any time.
+//! A key is a hash, so every line found through it is still checked against the query. The index can be
+//! rebuilt at any time.
 
 use super::AuditEntry;
 use std::fs::File;
@@ -16,29 +17,30 @@ use std::path::{Path, PathBuf};
 
 const MAGIC: &[u8; 8] = b"FENAUDX1";
 const HEADER_BYTES: u64 = 16;
-/// Entries between two fences.
+/// The number of entries between two fences.
 const BLOCK_ENTRIES: usize = 1_024;
 const ENTRY_BYTES: usize = 8;
 
-/// What a line is found by: a key, and where it begins.
+/// An index entry: a key and the offset of a line.
 pub(super) type IndexEntry = (u32, u32);
 
-/// Beside its file.
+/// Returns the path of a log file's index.
 pub(super) fn path_of(log_path: &Path) -> PathBuf {
     log_path.with_extension("idx")
 }
 
-/// The key of a name or a subject.
+/// Returns the key for a name or a subject.
 pub(super) fn key(text: &str) -> u32 {
-    // FNV-1a, the same in every release.
+    // FNV-1a, which must stay the same in every release.
     let hash = text.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
     });
     u32::try_from((hash ^ hash >> 32) & 0xffff_ffff).unwrap_or(u32::MAX)
 }
 
-/// What a text names: numbers, message ids, serials, principals. Amounts are none, as they have a point or commas. An account's id names its
-/// customer, too, and `person/li` is `li`.
+/// Extracts the subjects from a text: numbers, message ids, serials and principals. Amounts are excluded
+/// because they contain a point or commas. An account id also yields its customer, and `person/li` also
+/// yields `li`.
 pub fn subjects(about: &str) -> Vec<String> {
     let is_edge = |character: char| ",;:()'\"".contains(character);
     let words = about.split_whitespace().map(|word| word.trim_matches(is_edge));
@@ -58,19 +60,19 @@ pub fn subjects(about: &str) -> Vec<String> {
     extracted
 }
 
-/// What a question is about: the last thing that it names, or else its last word.
+/// Returns the subject of a query: the last subject in it, or else its last word.
 pub fn query_subject(query: &str) -> Option<String> {
     subjects(query).pop().or_else(|| query.split_whitespace().next_back().map(str::to_owned))
 }
 
-/// All that a line is found by.
+/// Returns all keys under which a line is indexed.
 pub(super) fn keys(entry: &AuditEntry) -> impl Iterator<Item = u32> {
     let names =
         [&entry.who, &entry.released_by].into_iter().filter(|name| !name.is_empty()).map(|name| key(name));
     names.chain(subjects(&entry.about).into_iter().map(|subject| key(&subject)))
 }
 
-/// The places of a file's lines, read from it.
+/// Builds the index entries by reading a log file.
 pub(super) fn build_entries(log_path: &Path) -> io::Result<Vec<IndexEntry>> {
     let (mut line_entries, mut position, mut line) = (Vec::new(), 0_u64, Vec::new());
     let mut file = BufReader::new(File::open(log_path)?);
@@ -87,7 +89,7 @@ pub(super) fn build_entries(log_path: &Path) -> io::Result<Vec<IndexEntry>> {
     }
 }
 
-/// Writes the index of a file, whole or not at all.
+/// Writes the index of a log file atomically.
 pub(super) fn write(log_path: &Path, mut line_entries: Vec<IndexEntry>) -> io::Result<()> {
     line_entries.sort_unstable();
     line_entries.dedup();
@@ -111,7 +113,7 @@ fn read_u32(bytes: &[u8]) -> u32 {
     bytes.first_chunk::<4>().map_or(0, |bytes| u32::from_le_bytes(*bytes))
 }
 
-/// Where the lines of a key are, rising; `None` where the file has no index yet.
+/// Returns the offsets of a key's lines in ascending order, or `None` if the file has no index yet.
 pub(super) fn find(log_path: &Path, target_key: u32) -> io::Result<Option<Vec<u32>>> {
     let index = match File::open(path_of(log_path)) {
         Ok(index) => index,
@@ -125,7 +127,7 @@ pub(super) fn find(log_path: &Path, target_key: u32) -> io::Result<Option<Vec<u3
     let count = usize::try_from(u64::from_le_bytes(*header.last_chunk::<8>().unwrap_or(&[0; 8]))).unwrap_or(0);
     let mut fences = vec![0; count.div_ceil(BLOCK_ENTRIES) * 4];
     index.read_exact_at(&mut fences, HEADER_BYTES)?;
-    // Its first entry may stand at the end of the block before the first fence that has reached it.
+    // The first match may be at the end of the block before the first fence that is at least the key.
     let fences: Vec<u32> = fences.chunks_exact(4).map(read_u32).collect();
     let mut block = fences.partition_point(|fence| *fence < target_key).saturating_sub(1);
     let entries = HEADER_BYTES + fences.len() as u64 * 4;

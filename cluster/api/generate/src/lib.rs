@@ -1,8 +1,9 @@
-//! `proto/fen.proto` as Rust, and as a plain list of its names.
+//! Generates Rust code and a plain list of names from `proto/fen.proto`.
 //!
-//! `fen-api` includes the Rust as it is kept, so that its build needs no protobuf compiler. [`write()`] makes it anew
-//! (`cargo xtask proto`); a test holds what is kept against the protocol. The file bears a hash of the protocol, which
-//! `fen-api` compares while it is compiled: a protocol that was changed alone does not build, and the error says why.
+//! `fen-api` includes the checked-in generated code, so building it needs no protobuf compiler. [`write()`]
+//! regenerates the code (`cargo xtask proto`), and a test checks it against the protocol. The generated file
+//! contains a hash of the protocol that `fen-api` verifies at compile time, so changing only the protocol
+//! fails the build with an explanation.
 
 use prost::Message as _;
 use prost_types::field_descriptor_proto::Label;
@@ -10,24 +11,24 @@ use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-/// Why the protocol cannot be turned into Rust; the words name the line in it.
+/// A code generation error. The message names the line in the protocol file.
 pub type GenerateError = Box<dyn std::error::Error>;
 
 fn api() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
-/// The protocol.
+/// Returns the path of the protocol file.
 pub fn protocol() -> PathBuf {
     api().join("proto/fen.proto")
 }
 
-/// Where the Rust made from it is kept.
+/// Returns the path of the checked-in generated code.
 pub fn generated_path() -> PathBuf {
     api().join("src/wire.generated.rs")
 }
 
-/// FNV-1a, as `fen-api` reckons it.
+/// Computes FNV-1a, the same way as `fen-api`.
 fn hash(bytes: &[u8]) -> u64 {
     let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, step)
@@ -38,10 +39,10 @@ fn compile(protocol: &Path) -> Result<FileDescriptorSet, GenerateError> {
     Ok(protox::compile([protocol], [directory])?)
 }
 
-/// The protocol as Rust.
+/// Generates the Rust code for the protocol.
 ///
 /// # Errors
-/// Where the protocol is not well-formed, or no temporary folder can be written.
+/// Returns an error if the protocol is malformed or the temporary directory is not writable.
 pub fn rust() -> Result<String, GenerateError> {
     let directory = std::env::temp_dir().join(format!("fen-api-{}", std::process::id()));
     std::fs::create_dir_all(&directory)?;
@@ -61,40 +62,40 @@ pub fn rust() -> Result<String, GenerateError> {
     ))
 }
 
-/// Where the protocol as programs read it (a `FileDescriptorSet`) is kept: nodes tell it to programs that ask (gRPC reflection).
+/// Returns the path of the checked-in `FileDescriptorSet`, which nodes serve through gRPC reflection.
 pub fn descriptors_path() -> PathBuf {
     api().join("src/descriptors.bin")
 }
 
-/// The protocol as programs read it, without its comments.
+/// Returns the protocol's descriptors, without comments.
 ///
 /// # Errors
-/// Where the protocol is not well-formed.
+/// Returns an error if the protocol is malformed.
 pub fn descriptors() -> Result<FileDescriptorSet, GenerateError> {
     let mut set = compile(&protocol())?;
     set.file.iter_mut().for_each(|file| file.source_code_info = None);
     Ok(set)
 }
 
-/// Makes what is kept anew.
+/// Regenerates the checked-in files.
 ///
 /// # Errors
-/// As [`rust`], and where a file cannot be written.
+/// Returns an error in the same cases as [`rust`], or if a file cannot be written.
 pub fn write() -> Result<(), GenerateError> {
     std::fs::write(descriptors_path(), descriptors()?.encode_to_vec())?;
     Ok(std::fs::write(generated_path(), rust()?)?)
 }
 
-/// Every name that a client may have compiled in, one a line: messages' fields with number and type, values of enums,
-/// methods of services with what they take and give.
+/// Lists every name that a client may have compiled in, one per line: message fields with number and type,
+/// enum values, and service methods with their request and response types.
 ///
 /// # Errors
-/// Where the protocol is not well-formed.
+/// Returns an error if the protocol is malformed.
 pub fn names(protocol: &Path) -> Result<Vec<String>, GenerateError> {
     Ok(names_in(&compile(protocol)?))
 }
 
-/// The same of a protocol as programs read it.
+/// Lists the same names from a descriptor set.
 pub fn names_in(protocol: &FileDescriptorSet) -> Vec<String> {
     let mut names = Vec::new();
     for file in &protocol.file {
@@ -131,7 +132,7 @@ fn list_message(scope: &str, message: &DescriptorProto, names: &mut Vec<String>)
         if field.label() == Label::Repeated {
             line.push_str(" repeated");
         }
-        // Whether a singular field's absence can be told is part of what a client compiled in.
+        // Field presence is part of what a client has compiled in.
         if field.proto3_optional() {
             line.push_str(" optional");
         }

@@ -1,4 +1,4 @@
-//! What `fen-api` keeps is what its protocol says.
+//! Checks that the generated files in `fen-api` match its protocol.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 

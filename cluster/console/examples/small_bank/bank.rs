@@ -1,23 +1,24 @@
-//! A small bank in memory, with half a year behind it: customers who are paid and pay, loans that are repaid and some that are not.
+//! A small in-memory bank with half a year of history: customers who receive and make payments, and loans of
+//! which some are repaid and some are in arrears.
 
 use fen_connection::Connection;
 use fen_ledger::{Ledger, Timestamp};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// Yuan.
+/// The ledger for yuan.
 const LEDGER: u32 = 156;
-/// Customers have the numbers from 1,001 on; each has an account, `customer << 64 | 1`.
+/// Number of customers. They are numbered from 1,001, and each has one account, `customer << 64 | 1`.
 pub const CUSTOMERS: u128 = 40;
-/// The loan of customer 1,001; the others' follow.
+/// The loan id of customer 1,001. The other customers' loans follow consecutively.
 pub const FIRST_LOAN: u128 = 7_000_000;
 
-/// The account of a customer, counted from 0.
+/// Returns the account of the customer with this zero-based index.
 pub fn account(number: u128) -> u128 {
     (1_001 + number) << 64 | 1
 }
 
-/// The bank's own cash.
+/// The bank's cash account.
 pub const CASH: u128 = u128::MAX << 64 | 1;
 
 fn execute(books: &dyn Connection, command: &Value) {
@@ -29,9 +30,9 @@ fn execute(books: &dyn Connection, command: &Value) {
     assert!(rejected.is_none(), "{command}: {rejected:?}");
 }
 
-/// See the module.
+/// Builds the bank. See the module documentation.
 pub fn small_bank() -> Arc<Ledger> {
-    // On 2 March 2026.
+    // Starts on 2 March 2026.
     let ledger = Arc::new(Ledger::in_memory(Timestamp::new(1_772_409_600_000_000_000)));
     let books: &dyn Connection = &*ledger;
     let all = |event: &dyn Fn(u128) -> Value| (0..CUSTOMERS).map(event).collect::<Vec<_>>();
@@ -55,7 +56,7 @@ pub fn small_bank() -> Arc<Ledger> {
         "amount": (100_000 + 5_000 * number).to_string(), "effective_on": "2026-03-02"})
     };
     execute(books, &json!({"op": "disburse", "events": all(&disburse)}));
-    // Every fifth customer spends all of it elsewhere, and is late from then on.
+    // Every fifth customer spends the whole loan and falls into arrears.
     let spend = |number: u128| {
         json!({"id": (2_u128 << 100 | number).to_string(),
         "debit_account_id": account(number).to_string(), "credit_account_id": CASH.to_string(),

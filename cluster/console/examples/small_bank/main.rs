@@ -1,4 +1,5 @@
-//! Serves the console of a small bank in memory, to look at pages while one writes them: `cargo run -p fen-console --example small_bank`.
+//! Serves the console for a small in-memory bank, to preview pages during development:
+//! `cargo run -p fen-console --example small_bank`.
 
 #![allow(unreachable_pub, reason = "the tests have the same bank")]
 

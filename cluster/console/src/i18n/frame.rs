@@ -1,9 +1,9 @@
-//! What stands around every page, and what went wrong.
+//! Text of the shared page layout and of error pages.
 
 use super::words;
 
 words! {
-    /// What stands around every page.
+    /// The layout shared by all pages.
     Frame {
         home: "Start",
         skip: "Skip to the page",
@@ -40,7 +40,7 @@ words! {
 }
 
 words! {
-    /// What went wrong, and what to do.
+    /// Error messages and their remedies.
     Errors {
         title: "This was not done",
         not_found: "Not found",

@@ -1,9 +1,9 @@
-//! The cluster.
+//! Text of the cluster pages for operators.
 
 use super::words;
 
 words! {
-    /// The cluster.
+    /// Cluster pages for operators.
     Operators {
         overview: "Overview",
         nodes: "Nodes and shards",

@@ -1,9 +1,9 @@
-//! Customers as people: the customer file.
+//! Text of the customer record pages.
 
 use super::words;
 
 words! {
-    /// The customer file.
+    /// Customer records.
     People {
         name: "Name",
         other_name: "Other or former name",
@@ -27,7 +27,7 @@ words! {
         account_unsettled: "Account {} is not settled: pay out what is there first.",
         loan_unsettled: "Loan {} is not paid back.",
 
-        // Start pages, and questions before something is done.
+        // Home pages and confirmation prompts.
         jobs: "Start pages",
         job_operator: "Cluster",
         job_files: "Payment files",
@@ -99,7 +99,7 @@ words! {
         template_loans: "loans to pay out",
         template_repayments: "repayments",
 
-        // Papers.
+        // Documents.
         statement_pdf: "Print the statement (PDF)",
         statement_csv: "Table (CSV)",
         receipt_pdf: "Print a receipt (PDF)",

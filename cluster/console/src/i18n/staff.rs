@@ -1,9 +1,9 @@
-//! The bank.
+//! Text of the banking pages for staff.
 
 use super::{MessageCatalog, fill, words};
 
 words! {
-    /// The bank.
+    /// Banking pages for staff.
     Staff {
         // Pages.
         customers: "Customers",
@@ -56,7 +56,7 @@ words! {
         reservations: "Reservations",
         until: "Until",
 
-        // What is agreed on an account.
+        // Account agreements.
         agreement_done: "{}: done for account {}.",
         open_deposit: "Earn interest",
         open_deposit_help: "By a deposit product, from the bank's day on.",
@@ -175,7 +175,7 @@ words! {
         postings: "Postings",
         reversed: "reversed",
 
-        // What is done to loans.
+        // Loan operations.
         disburse_loan: "Pay out a loan",
         disburse_help: "Leave empty what the product fixes.",
         disburse: "Pay out",
@@ -396,7 +396,7 @@ words! {
         outcome: "Ended",
         audit_reason: "Why",
 
-        // What cannot be taken.
+        // Input errors.
         not_done: "Not done:",
         back: "Go back",
         malformed_id: "'{}' is no number: ids are decimal, 0x hexadecimal or UUIDs.",
@@ -417,7 +417,7 @@ words! {
     }
 }
 
-/// What refusals that people meet most say in English: the status, and the words.
+/// English messages for the most common rejections: the status and its message.
 pub(super) const REJECTIONS: &[(&str, &str)] = &[
     ("exceeds_credits", "The paying account does not have enough money."),
     ("exceeds_debits", "The receiving account may not go so far."),
@@ -480,7 +480,7 @@ pub(super) const REJECTIONS: &[(&str, &str)] = &[
     ("day_must_follow_business_date", "This day is closed, or too far ahead."),
 ];
 
-/// Which field of a form such a refusal is about.
+/// The form field that each of these rejections refers to.
 const FIELDS: &[(&str, &str)] = &[
     ("exceeds_credits", "amount"),
     ("exceeds_debits", "amount"),
@@ -521,7 +521,8 @@ const FIELDS: &[(&str, &str)] = &[
     ("day_must_follow_business_date", "through"),
 ];
 
-/// What a refusal is about and says. One that few people meet says its name.
+/// Returns the form field and the message for a rejection. An uncommon rejection is described by its status
+/// name.
 pub fn rejection(status: &str) -> (&'static str, String) {
     let labels = MessageCatalog::current();
     let lookup = |table: &[(&'static str, &'static str)]| {

@@ -1,4 +1,5 @@
-//! Room to plan: what the payments of a day take of each node, if they go on as in the last hour, and when its disk is full.
+//! Capacity planning: each node's daily resource use at the rate of the last hour, and when its disk will be
+//! full.
 
 use super::hour;
 use crate::layout::{self, TableColumn};
@@ -9,20 +10,20 @@ use fen_terms::shown::count;
 use maud::{Markup, html};
 
 const DAY_MS: u64 = 86_400_000;
-/// Less says nothing of a disk: log files come and go.
+/// The minimum observation time. A shorter one is dominated by log files being created and deleted.
 const OBSERVATION_MS_MIN: u64 = 600_000;
 
-/// How a node's disk has filled.
+/// The rate at which a node's disk is filling.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct DiskGrowth {
     bytes_per_day: u64,
     free_bytes: u64,
-    /// When so much was free, in milliseconds since 1970.
+    /// The time at which the free space was measured, in milliseconds since 1970.
     at_ms: u64,
 }
 
 impl DiskGrowth {
-    /// `None` where the node has not run for long enough.
+    /// Returns `None` if the node has not been running long enough.
     pub(super) fn of(report: &NodeReport) -> Option<Self> {
         let (first, last) = (report.samples.first()?, report.samples.last()?);
         let elapsed_ms = last.at_ms.checked_sub(first.at_ms).filter(|elapsed| *elapsed >= OBSERVATION_MS_MIN)?;
@@ -30,7 +31,7 @@ impl DiskGrowth {
         Some(Self { bytes_per_day, free_bytes: last.disk_free_bytes, at_ms: last.at_ms })
     }
 
-    /// Whole days until it is full; `None` where that is over a year.
+    /// Returns the whole days until the disk is full, or `None` if that is more than a year.
     pub(super) fn days_left(self) -> Option<u64> {
         self.free_bytes.checked_div(self.bytes_per_day).filter(|days| *days < 366)
     }
@@ -46,12 +47,12 @@ fn per_day(amount: u64, elapsed_ms: u64) -> u64 {
     u64::try_from(u128::from(amount) * u128::from(DAY_MS) / u128::from(elapsed_ms.max(1))).unwrap_or(u64::MAX)
 }
 
-/// What a node's samples add up to in a day.
+/// Extrapolates the sum of a node's samples to one day.
 fn daily(report: &NodeReport, metric: impl Fn(&Sample) -> u64) -> u64 {
     per_day(report.samples.iter().map(metric).sum(), report.samples.iter().map(|sample| sample.lasts_ms).sum())
 }
 
-/// A row for each node.
+/// Renders one row per node.
 pub(super) fn table(messages: &Operators, reports: &[(u64, NodeReport)]) -> Markup {
     use TableColumn::{Number, Text};
     let columns = [
@@ -101,7 +102,7 @@ mod tests {
 
     #[test]
     fn daily_usage_is_extrapolated_from_the_last_hour() {
-        // A gigabyte an hour of 240: ten days.
+        // 240 GB free, filling at one gigabyte per hour: ten days.
         let filling = report(60, [241_000_000_000, 240_000_000_000]);
         let growth = DiskGrowth::of(&filling).unwrap();
         assert_eq!((growth.days_left(), growth.full_on().as_deref()), (Some(10), Some("1970-01-11")));

@@ -1,4 +1,5 @@
-//! What operators change: each asks the cluster as the command of its name does, and is judged there.
+//! Handlers for operator actions. Each sends the same request as the CLI command of that name, and the
+//! cluster authorises it.
 
 use crate::error::Error;
 use crate::posted::{PostedForm, redirect_with_flash};
@@ -27,7 +28,7 @@ pub(super) async fn drain(form: PostedForm) -> Result<Response, Error> {
     let (client, messages) = cluster(&form)?;
     let node: u64 = form.number("node")?;
     let cluster_report = form.session.host.cluster_report().await.unwrap_or_default();
-    // What it leads, it knows best; one that is down leads nothing.
+    // A node's own report is the best source for the groups that it leads. A node that is down leads none.
     let node_status =
         cluster_report.reports.iter().find(|(id, _)| *id == node).and_then(|(_, report)| report.status.as_ref());
     let node_status = node_status.ok_or_else(|| Error::not_found(fill(messages.no_such_node, &[&node])))?;
@@ -54,7 +55,7 @@ pub(super) async fn move_replica(form: PostedForm) -> Result<Response, Error> {
 pub(super) async fn add_shard(form: PostedForm) -> Result<Response, Error> {
     let (client, messages) = cluster(&form)?;
     let (group, from): (u32, u32) = (form.number("group")?, form.number("from")?);
-    // The number comes from the page: sent twice, it is one shard.
+    // The shard number comes from the form, so submitting it twice creates only one shard.
     client.add_shard(group, form.numbers("nodes")?, from).await?;
     Ok(redirect_back(&form, &fill(messages.shard_added, &[&group])))
 }

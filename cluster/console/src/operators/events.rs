@@ -1,4 +1,4 @@
-//! What happened lately: who leads, who was gone, who was refused, what operators ordered.
+//! Recent events: leadership changes, unreachable peers, rejected requests and operator commands.
 
 use crate::error::Error;
 use crate::layout::{self, TableColumn, list};
@@ -12,9 +12,9 @@ use maud::{Markup, html};
 use serde::Deserialize;
 use std::collections::BTreeSet;
 
-/// Lines on the page.
+/// The maximum number of lines on the page.
 const LINES_MAX: usize = 300;
-/// Several nodes see the same within this.
+/// Identical events from several nodes within this window are merged.
 const MERGE_WINDOW_MS: u64 = 5_000;
 
 #[derive(Deserialize)]
@@ -23,7 +23,7 @@ pub(super) struct EventFilter {
     kind: String,
 }
 
-/// An event, and which nodes saw it.
+/// An event and the nodes that observed it.
 struct MergedEvent {
     event: Event,
     observers: BTreeSet<u64>,
@@ -42,7 +42,7 @@ fn name(messages: &Operators, kind: EventKind) -> &'static str {
 
 pub(super) async fn page(session: Session, Query(filter): Query<EventFilter>) -> Result<Markup, Error> {
     let messages = &session.messages().operators;
-    // Refusals name people.
+    // Rejection events identify users.
     if !session.may(Permission::RunNodes) && !session.may(Permission::ReadAccess) {
         return Err(Error::forbidden(messages.events_restricted));
     }
@@ -85,7 +85,7 @@ fn latest_first(cluster_report: &ClusterReport, selected_kind: Option<EventKind>
     let mut merged: Vec<MergedEvent> = Vec::new();
     for (node, event) in all {
         let recent = merged.iter_mut().rev().take_while(|merged| event.at_ms - merged.event.at_ms <= MERGE_WINDOW_MS);
-        // A node that sees it twice saw it happen twice.
+        // If one node reports an event twice, it happened twice.
         let duplicate = recent.into_iter().find(|merged| merged.event.text == event.text && !merged.observers.contains(&node));
         match duplicate {
             Some(merged) => {

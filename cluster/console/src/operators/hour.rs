@@ -1,4 +1,4 @@
-//! The last hour, minute by minute, from the samples of all nodes.
+//! Per-minute charts of the last hour, built from the samples of all nodes.
 
 use crate::charts::{Chart, Series, line};
 use fen_api::report::{NodeReport, Sample};
@@ -8,10 +8,11 @@ use maud::Markup;
 const MINUTES: u64 = 60;
 const MINUTE_MS: u64 = 60_000;
 
-/// How a figure is written.
+/// Formats a metric's value.
 type FormatFn = fn(u64) -> String;
 
-/// The minutes that are shown, by their numbers since 1970: an hour up to the latest sample, or since the first one.
+/// Returns the minutes to display, numbered since 1970: the hour up to the latest sample, starting no earlier
+/// than the first sample.
 fn minutes(reports: &[(u64, NodeReport)]) -> Vec<u64> {
     let minute = |sample: &Sample| sample.at_ms / MINUTE_MS;
     let latest = reports.iter().filter_map(|(_, report)| report.samples.last()).map(minute).max();
@@ -20,32 +21,32 @@ fn minutes(reports: &[(u64, NodeReport)]) -> Vec<u64> {
     (first.max(latest.saturating_sub(MINUTES - 1))..=latest).collect()
 }
 
-/// `14:05`.
+/// Formats a minute as `14:05`.
 fn label(minute: u64) -> String {
     format!("{:02}:{:02}", minute / 60 % 24, minute % 60)
 }
 
-/// What a node did in a minute, by some figure of its samples.
+/// Aggregates a node's samples for one minute into a metric.
 fn metric(report: &NodeReport, minute: u64, extract: &impl Fn(&[Sample]) -> u64) -> u64 {
     let first = report.samples.partition_point(|sample| sample.at_ms / MINUTE_MS < minute);
     let end = report.samples.partition_point(|sample| sample.at_ms / MINUTE_MS <= minute);
     extract(&report.samples[first..end])
 }
 
-/// So many a second, in tenths.
+/// Returns a rate per second, in tenths.
 pub(super) fn rate(samples: &[Sample], count: impl Fn(&Sample) -> u64) -> u64 {
     let all: u64 = samples.iter().map(count).sum();
     let duration_ms: u64 = samples.iter().map(|sample| sample.lasts_ms).sum();
     all.saturating_mul(10_000) / duration_ms.max(1)
 }
 
-/// Tenths as people read them: a small bank has less than one payment a second.
+/// Formats a value given in tenths. A small bank has less than one payment per second.
 pub(super) fn tenths(value: u64) -> String {
     let integer_part = count(value / 10);
     if value < 100 && !value.is_multiple_of(10) { format!("{integer_part}.{}", value % 10) } else { integer_part }
 }
 
-/// The largest.
+/// Returns the maximum over the samples.
 pub(super) fn maximum(samples: &[Sample], extract: impl Fn(&Sample) -> u64) -> u64 {
     samples.iter().map(extract).max().unwrap_or(0)
 }
@@ -54,7 +55,7 @@ fn signed(value: u64) -> i128 {
     i128::from(value)
 }
 
-/// One line for all nodes together.
+/// Renders a chart with one line for all nodes combined.
 pub(super) fn combined_chart(
     (title, format_value): (&str, FormatFn),
     reports: &[(u64, NodeReport)],
@@ -68,7 +69,7 @@ pub(super) fn combined_chart(
     draw((title, format_value), &minutes, &series)
 }
 
-/// A line for each node.
+/// Renders a chart with one line per node.
 pub(super) fn per_node_chart(
     (title, format_value): (&str, FormatFn),
     node: &str,

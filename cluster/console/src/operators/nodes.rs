@@ -1,4 +1,5 @@
-//! Nodes and shards: who is there, who leads, who lacks what, how the last hour was; and what operators change.
+//! The nodes and shards page: membership, leaders, replication lag, the last hour's metrics, and operator
+//! actions.
 
 use super::{hour, capacity};
 use crate::layout::{self, TableColumn, Severity, choice, field, form, message};
@@ -118,7 +119,7 @@ fn history(messages: &Operators, cluster_report: &ClusterReport) -> Markup {
     }
 }
 
-/// What stands on this page of the cluster, to choose from.
+/// The cluster's nodes, groups and shards, as form choices.
 struct Choices {
     nodes: Vec<(String, String)>,
     groups: Vec<(String, String)>,
@@ -137,7 +138,7 @@ impl Choices {
     }
 }
 
-/// A change: what it is called, what one has to know, and its form.
+/// Renders an operator action: its title, help text and form.
 fn change(session: &Session, title: &str, help: &str, action: &str, fields: &Markup) -> Markup {
     html! {
         details name="act" {

@@ -1,4 +1,4 @@
-//! One page that tells how the cluster stands: whether money moves, and what to do first where something is wrong.
+//! The cluster overview page: whether transfers can commit, and what to do first if something is wrong.
 
 use super::hour;
 use super::capacity::DiskGrowth;
@@ -20,7 +20,7 @@ pub(super) async fn page(session: Session) -> Result<Markup, Error> {
     Ok(layout::page(&session, session.messages().operators.overview, &overview(&session).await?))
 }
 
-/// The same without its frame, for the start page.
+/// Renders the overview without the page layout, for the start page.
 pub(crate) async fn overview(session: &Session) -> Result<Markup, Error> {
     let messages = &session.messages().operators;
     match session.host.cluster_report().await {
@@ -51,18 +51,18 @@ fn latency_us(samples: &[fen_api::report::Sample]) -> u64 {
     hour::maximum(samples, |sample| sample.latency_p99_us)
 }
 
-/// Days until a disk is full, where that is soon.
+/// Returns the days until a disk is full, if that is soon.
 fn disk_soon(cluster_report: &ClusterReport) -> Option<u64> {
     const WARNING_DAYS: u64 = 14;
     disk_days(cluster_report).filter(|days| *days < WARNING_DAYS)
 }
 
-/// Days until the first disk is full, where that is within a year.
+/// Returns the days until the first disk is full, if that is within a year.
 fn disk_days(cluster_report: &ClusterReport) -> Option<u64> {
     cluster_report.reports.iter().filter_map(|(_, report)| DiskGrowth::of(report)?.days_left()).min()
 }
 
-/// What is wrong, the worst first, each with what to do about it.
+/// Renders the current problems, most severe first, each with its remedy.
 fn alerts(session: &Session, messages: &Operators, cluster_status: &ClusterStatus, disk_soon: Option<u64>) -> Markup {
     let problems = cluster_status.troubles();
     html! {
@@ -97,7 +97,7 @@ fn alerts(session: &Session, messages: &Operators, cluster_status: &ClusterStatu
     }
 }
 
-/// The latest sample of each node.
+/// Returns the latest sample of each node.
 fn latest(reports: &[(u64, NodeReport)]) -> impl Iterator<Item = &fen_api::report::Sample> {
     reports.iter().filter_map(|(_, report)| report.samples.last())
 }
@@ -147,7 +147,7 @@ fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) 
     ]
 }
 
-/// Microseconds as milliseconds with one place.
+/// Formats microseconds as milliseconds with one decimal place.
 fn milliseconds(us: u64) -> String {
     let tenths = us.div_ceil(100);
     format!("{}.{}", count(tenths / 10), tenths % 10)

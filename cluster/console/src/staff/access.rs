@@ -1,4 +1,4 @@
-//! What waits for a second person, and who did what.
+//! Pages for maker-checker approvals and the audit trail.
 
 use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
@@ -16,7 +16,7 @@ use fen_api::Client;
 use maud::{Markup, html};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Lines of the audit trail on a page.
+/// The number of audit trail lines per page.
 const LINES_MAX: usize = 200;
 
 async fn send_request(client: &Client, request: &Request) -> Result<AccessReply, Error> {
@@ -25,7 +25,7 @@ async fn send_request(client: &Client, request: &Request) -> Result<AccessReply,
     serde_json::from_str(&reply).map_err(malformed)
 }
 
-/// The cluster; a ledger in this process knows neither proposals nor an audit trail.
+/// Returns the cluster client. An embedded ledger has neither proposals nor an audit trail.
 fn cluster(session: &Session) -> Option<&Client> {
     session.cluster.as_ref()
 }
@@ -39,10 +39,11 @@ fn now_ms() -> u64 {
     u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
-/// Gives the reason that stood in a form with what waits for a second person by now, if it does, and goes there.
+/// If a form's request is now awaiting approval, attaches the form's reason to the proposal and redirects to
+/// it.
 pub(super) async fn attach_reason(session: &Session, rejected: &Error, reason: &str) -> Option<Response> {
     let id = fen_access::proposal::proposal_id_in(rejected.message()).filter(|_| !reason.is_empty())?;
-    // Without it the proposal stands, too: then the page asks for it.
+    // If this fails, the proposal still exists, and its page prompts for the reason.
     send_request(cluster(session)?, &Request::Reason { id, reason: reason.to_owned() }).await.ok()?;
     let messages = session.messages();
     let flash = format!("{} {} {id}", messages.errors.awaiting_approval, messages.errors.proposal);
@@ -76,7 +77,7 @@ fn pending_proposal(session: &Session, view: &ProposalView) -> Markup {
     let (messages, proposal) = (&session.messages().staff, &view.proposal);
     let principal = proposal.by.to_string();
     let action = |verb: &str| format!("/console/proposals/{}/{verb}", proposal.id);
-    // What is released is what is shown here, whatever happens in between.
+    // The hash ensures that exactly the displayed proposal is approved, whatever changes in the meantime.
     let approve_fields = html! {
         input type="hidden" name="hash" value=(proposal.hash());
         button { (messages.approve) }
@@ -99,7 +100,7 @@ fn pending_proposal(session: &Session, view: &ProposalView) -> Markup {
     }
 }
 
-/// Asks who made a proposal why it is to be done.
+/// Renders a form that prompts the proposal's author for a reason.
 pub(crate) fn reason_form(session: &Session, proposal: u64) -> Markup {
     let messages = &session.messages().staff;
     let fields = html! {
@@ -109,7 +110,7 @@ pub(crate) fn reason_form(session: &Session, proposal: u64) -> Markup {
     layout::form(session, &format!("/console/proposals/{proposal}/reason"), &fields)
 }
 
-/// What it would change, as it stands now.
+/// Renders the changes that the proposal would make to the current state.
 fn effects(messages: &Staff, effects: &[ProposalEffect]) -> Markup {
     let columns = [
         TableColumn::Text(messages.what),
@@ -122,7 +123,7 @@ fn effects(messages: &Staff, effects: &[ProposalEffect]) -> Markup {
     list(&columns, &effects.iter().map(row).collect::<Vec<_>>())
 }
 
-/// `2026-03-02T09:30:00.123Z` to the minute.
+/// Truncates a timestamp such as `2026-03-02T09:30:00.123Z` to the minute.
 fn to_minute(timestamp: &str) -> String {
     timestamp.get(..16).unwrap_or(timestamp).replace('T', " ")
 }
@@ -176,7 +177,7 @@ pub(super) async fn audit(session: Session, params: PageQuery) -> PageResult {
         Ok(number) => number.to_string(),
         Err(_) => text("about"),
     };
-    // One more than is shown says that there are more.
+    // One extra line reveals whether there are more.
     let limit = LINES_MAX + 1;
     let (op, from, to) = (text("op"), text("from"), text("to"));
     let query = AuditQuery { who, op, from, to, about, limit, ..AuditQuery::default() };

@@ -1,4 +1,4 @@
-//! An account: what it has, how that went, its statement, what is reserved on it, and what can be paid from it.
+//! The account page: balance, balance history, statement, pending transfers and payment forms.
 
 use super::agreements::{self, AccountAgreements, AccountContext};
 use super::cash;
@@ -25,46 +25,47 @@ use fen_workflows::formatting::{balance, id};
 use maud::{Markup, html};
 use std::time::{Duration, Instant};
 
-/// Lines on a page.
+/// The number of statement lines per page.
 const PAGE_LINES: u32 = 50;
 
-/// The latest entries that the picture is drawn from.
+/// The number of recent entries from which the chart is drawn.
 const CHART_ENTRIES: u32 = 2_000;
 
-/// Entries of which it is asked at once who asked for them, and how long that takes where it is no matter.
+/// The number of entries whose requester is looked up per query, and the latency up to which such a query
+/// counts as cheap.
 const CALLERS_PER_QUERY: usize = 5;
 const CALLER_LOOKUP_BUDGET: Duration = Duration::from_millis(100);
 
-/// Days in the picture, at most.
+/// The maximum number of days in the chart.
 const CHART_DAYS_MAX: usize = 120;
 
-/// What the page is made of.
+/// The data shown on the page.
 struct AccountView {
     position: Position,
     statement: Statement,
     next: Option<String>,
-    /// The latest entries, newest first.
+    /// The most recent entries, newest first.
     latest: Vec<StatementLine>,
-    /// The transfers that reserve.
+    /// The pending transfers.
     reservations: Vec<Option<Transfer>>,
     agreed: AccountAgreements,
     today: Option<BusinessDate>,
 }
 
-/// An account, and the transfers that reserve on it.
+/// An account and its pending transfers.
 type PositionWithReservations = (Position, Vec<Option<Transfer>>);
 
-/// Who opened an account, and who asked for entries.
+/// The user who opened an account, and the requesters of its entries.
 type OpenerAndRequesters = (Option<String>, Vec<Option<String>>);
 
-/// Which part of the statement.
+/// The requested part of a statement.
 struct StatementPage {
     account: AccountId,
     period: Period,
     after: Option<String>,
 }
 
-/// What an account has, and what reserves on it.
+/// Fetches an account's balances and pending transfers.
 fn load_position(connection: &dyn Connection, account: AccountId) -> Result<Option<PositionWithReservations>, ConnectionError> {
     let Some(position) = connection.position(account)? else { return Ok(None) };
     let ids: Vec<TransferId> = position.pendings.iter().map(|pending| pending.id).collect();
@@ -72,7 +73,8 @@ fn load_position(connection: &dyn Connection, account: AccountId) -> Result<Opti
     Ok(Some((position, reservations)))
 }
 
-/// Asks all of it at once: on a cluster each question goes to another node and back.
+/// Fetches all data for the page concurrently, because in a cluster each query is a round trip to another
+/// node.
 async fn load_view(session: &Session, page: StatementPage) -> Result<Option<AccountView>, Error> {
     let account = page.account;
     let request = StatementQuery {
@@ -94,8 +96,8 @@ async fn load_view(session: &Session, page: StatementPage) -> Result<Option<Acco
     Ok(Some(AccountView { position, statement, next, latest, reservations, agreed, today }))
 }
 
-/// Who opened an account, and who asked for its entries, the newest first: as many as history tells soon. Where one caller made very many
-/// payments, it has to be read far back for each.
+/// Looks up who opened an account and who requested its entries, newest first, for as long as the lookups are
+/// fast. If one caller made very many payments, each lookup has to read far back in history.
 fn callers(
     connection: &dyn Connection,
     account: AccountId,
@@ -217,14 +219,14 @@ fn head(strings: &Staff, position: &Position, agreed: &AccountAgreements) -> Mar
     }
 }
 
-/// Credits less debits, or for an asset of the bank's own the other way round.
+/// Returns credits minus debits, or the reverse for one of the bank's own asset accounts.
 fn signed_balance(is_asset: bool, balances: &Balances) -> i128 {
     let signed = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     let net = signed(balances.credits_posted).saturating_sub(signed(balances.debits_posted));
     if is_asset { net.saturating_neg() } else { net }
 }
 
-/// The balance at the end of each day, as far back as the latest entries and the picture reach.
+/// Renders the end-of-day balances, as far back as the recent entries and the chart's range allow.
 fn balance_chart(strings: &Staff, view: &AccountView) -> Markup {
     let account = &view.position.account;
     let (ledger, is_asset) =
@@ -243,7 +245,7 @@ fn balance_chart(strings: &Staff, view: &AccountView) -> Markup {
     })
 }
 
-/// Each day with what the account had at its end. `lines` are newest first.
+/// Returns each day with the account's closing balance. `lines` are newest first.
 fn by_day(
     lines: &[StatementLine],
     today: Option<BusinessDate>,
@@ -297,7 +299,7 @@ fn pay_forms(session: &Session, position: &Position, cash: &[(String, String)]) 
     }
 }
 
-/// Pays from an account.
+/// Renders the form for paying from an account.
 pub(super) fn pay_form(session: &Session, account: &str, ledger: u32, input: FormInput<'_>) -> Markup {
     let strings = &session.messages().staff;
     let fields = html! {
@@ -307,7 +309,7 @@ pub(super) fn pay_form(session: &Session, account: &str, ledger: u32, input: For
     layout::form(session, &format!("/console/accounts/{account}/pay"), &fields)
 }
 
-/// Reserves on an account.
+/// Renders the form for reserving funds on an account.
 pub(super) fn reserve_form(session: &Session, account: &str, ledger: u32, input: FormInput<'_>) -> Markup {
     let strings = &session.messages().staff;
     let fields = html! {
@@ -360,7 +362,7 @@ fn reservations(session: &Session, view: &AccountView) -> Markup {
     html! { h2 { (strings.reservations) } (list(&columns, &rows.collect::<Vec<_>>())) }
 }
 
-/// Nanoseconds since 1970 as a day and a minute in Greenwich.
+/// Formats nanoseconds since the Unix epoch as a date and time in UTC, to the minute.
 pub(super) fn format_timestamp(nanoseconds: u64) -> String {
     let seconds = nanoseconds / 1_000_000_000;
     let day = i32::try_from(seconds / 86_400).ok().and_then(Day::from_number).unwrap_or(Day::MAX);
@@ -377,7 +379,7 @@ fn period_form(strings: &Staff, account: &str, query: &PageQuery) -> Markup {
     }
 }
 
-/// The days that are shown, as files.
+/// Returns the download links for the displayed period.
 fn statement_files(session: &Session, account: &str, query: &PageQuery) -> [(String, &'static str); 2] {
     let (from, to, strings) = (query_param(query, "from"), query_param(query, "to"), &session.messages().people);
     let file = |extension: &str| format!("/console/accounts/{account}/statement.{extension}?from={from}&to={to}");

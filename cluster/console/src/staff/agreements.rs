@@ -1,5 +1,4 @@
-//! What is agreed on an account beside its balance: what it earns, how far it may be overdrawn, what its money may be spent on, and
-//! what of it is held.
+//! An account's agreements: interest, overdraft limit, spending rule and holds.
 
 use super::deposit_products;
 use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
@@ -24,7 +23,7 @@ use maud::{Markup, html};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// What is agreed on an account.
+/// The agreements on an account.
 pub(super) struct AccountAgreements {
     pub(super) deposit: Option<DepositResponse>,
     pub(super) purpose: SpendingRestrictions,
@@ -36,7 +35,7 @@ impl AccountAgreements {
         Ok(Self { deposit, purpose })
     }
 
-    /// What holds leave of an amount.
+    /// Returns the part of an amount that is not on hold.
     pub(super) fn subtract_holds(&self, minor: u128) -> u128 {
         let held = self.purpose.holds.iter().map(|hold| hold.minor().unwrap_or(u128::MAX));
         minor.saturating_sub(held.fold(0, u128::saturating_add))
@@ -47,18 +46,18 @@ impl AccountAgreements {
     }
 }
 
-/// An account, its currency, and what is agreed on it.
+/// An account with its currency and agreements.
 pub(super) struct AccountContext<'a> {
     pub(super) account: &'a str,
     pub(super) ledger: u32,
-    /// In minor units.
+    /// The overdraft limit in minor units.
     pub(super) limit: u128,
     pub(super) agreed: &'a AccountAgreements,
-    /// By which it can earn.
+    /// The deposit products available to the account.
     pub(super) products: &'a [DepositProductResponse],
 }
 
-/// What can be agreed or ended.
+/// The forms that create or end an agreement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum AgreementForm {
     OpenDeposit,
@@ -74,7 +73,7 @@ impl AgreementForm {
     const ALL: [Self; 7] =
         [Self::OpenDeposit, Self::CloseDeposit, Self::Limit, Self::Rule, Self::EndRule, Self::Hold, Self::ReleaseHold];
 
-    /// In the address, and as `fen exec` calls it.
+    /// Returns the name used in the URL and by `fen exec`.
     const fn name(self) -> &'static str {
         match self {
             Self::OpenDeposit => "open_deposit",
@@ -106,13 +105,13 @@ impl AgreementForm {
             Self::CloseDeposit => may_open && agreed.is_earning(),
             Self::Limit | Self::Rule | Self::Hold => may_lend,
             Self::EndRule => may_lend && agreed.purpose.rule.is_some(),
-            // It stands beside each hold.
+            // This form is shown next to each hold instead.
             Self::ReleaseHold => false,
         }
     }
 }
 
-/// The forms that are offered for an account.
+/// Renders the forms that are available for an account.
 pub(super) fn forms(session: &Session, context: &AccountContext<'_>) -> Markup {
     let strings = &session.messages().staff;
     html! {
@@ -152,7 +151,7 @@ fn form(session: &Session, context: &AccountContext<'_>, kind: AgreementForm, pr
     layout::form(session, &action(context.account, kind), &body)
 }
 
-/// A list of products with their rates; an id where they are not known.
+/// Renders a list of products with their rates, or an id field if no list is available.
 fn product_field(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'_>) -> Markup {
     let choices = deposit_products::choices(context.products, Some(context.ledger), strings.choose);
     if choices.is_empty() {
@@ -165,7 +164,7 @@ fn action(account: &str, kind: AgreementForm) -> String {
     format!("/console/accounts/{account}/{}", kind.name())
 }
 
-/// The fields of a rule, filled in as it is.
+/// Renders the fields of a spending rule, prefilled with its current values.
 fn rule_fields(strings: &Staff, context: &AccountContext<'_>, input: FormInput<'_>) -> Markup {
     let rule = context.agreed.purpose.rule.as_ref();
     let sum = |getter: fn(&RuleResponse) -> Option<fen_workflows::loan::Minor<u128>>| {
@@ -193,7 +192,7 @@ fn codes(rule: &RuleResponse) -> String {
     rule.payee_codes.iter().map(u16::to_string).collect::<Vec<_>>().join(", ")
 }
 
-/// What is agreed, for who looks at the account; nothing where nothing is.
+/// Renders an account's agreements. Empty if it has none.
 pub(super) fn render(session: &Session, context: &AccountContext<'_>) -> Markup {
     let (strings, purpose) = (&session.messages().staff, &context.agreed.purpose);
     html! {
@@ -283,7 +282,7 @@ fn render_holds(session: &Session, context: &AccountContext<'_>, holds: &[HoldRe
     html! { h2 { (strings.holds) } (table(&columns, &holds.iter().map(row).collect::<Vec<_>>())) }
 }
 
-/// An agreement as it was typed.
+/// A submitted agreement form.
 struct AgreementRequest {
     kind: AgreementForm,
     account: u128,
@@ -315,7 +314,7 @@ impl AgreementRequest {
         self.fields.get(field).map_or("", String::as_str)
     }
 
-    /// Nothing where the field is empty.
+    /// Parses an id field. Returns `None` if it is empty.
     fn id(&self, field: &str) -> Result<Option<String>, FormError> {
         let error = |_| FormError::of(field, MessageCatalog::current().staff.invalid_id);
         let text = self.text(field);
@@ -340,12 +339,12 @@ impl AgreementRequest {
         text.parse().map_err(|_| FormError::of(field, MessageCatalog::current().staff.invalid_count))
     }
 
-    /// What stands in a field between commas and blanks.
+    /// Splits a field into values separated by commas, semicolons or spaces.
     fn values(&self, field: &str) -> impl Iterator<Item = &str> {
         self.text(field).split([',', ';', ' ']).filter(|part| !part.is_empty())
     }
 
-    /// As `fen exec` takes it.
+    /// Builds the command in the format that `fen exec` accepts.
     fn to_command(&self, ledger: u32) -> Result<Value, FormError> {
         let strings = &MessageCatalog::current().staff;
         let account = self.account.to_string();
@@ -380,7 +379,7 @@ impl AgreementRequest {
         if let Some(on) = self.day("on")? {
             to_command["effective_on"] = json!(on);
         }
-        // What is not stated is left out.
+        // Omit unspecified fields.
         if let Some(fields) = to_command.as_object_mut() {
             fields.retain(|_, value| !value.is_null());
         }
@@ -416,12 +415,12 @@ impl AgreementRequest {
             set_initial_date(connection, &mut to_command)?;
         }
         let outcome = execute(connection, &to_command)?;
-        // A limit is set, however often.
+        // Setting a limit returns `set` however often it is repeated.
         if outcome.status == "set" { Ok(outcome) } else { Ok(check_outcome(outcome)?) }
     }
 }
 
-/// Whether all that is on an account would be put away.
+/// Returns a warning if the chosen term product would lock up the account's entire balance.
 async fn term_lock_warnings(posted: &PostedForm, number: u128) -> Result<Vec<Markup>, Error> {
     let session = &posted.session;
     let products = deposit_products::cached(session).await;
@@ -436,7 +435,7 @@ async fn term_lock_warnings(posted: &PostedForm, number: u128) -> Result<Vec<Mar
     Ok(account.filter(has_money).map(warning).into_iter().collect())
 }
 
-/// A bank that has no business date yet begins with today.
+/// Dates the command today if the bank has no business date yet.
 fn set_initial_date(connection: &dyn Connection, command: &mut Value) -> Result<(), ActionError> {
     if command["effective_on"].is_null() && connection.day_end_status()?.business_date.is_none() {
         command["effective_on"] = json!(files::now(&Rules::default()).0.to_string());
@@ -444,7 +443,7 @@ fn set_initial_date(connection: &dyn Connection, command: &mut Value) -> Result<
     Ok(())
 }
 
-/// Has an account earn interest from now on.
+/// Opens a deposit, so that the account earns interest from now on.
 pub(super) fn open_deposit(connection: &dyn Connection, account: u128, product: &str) -> Result<(), ActionError> {
     let mut command = json!({"op": "open_deposit", "account_id": account.to_string(), "product_id": product,
         "renews": false});
@@ -453,7 +452,7 @@ pub(super) fn open_deposit(connection: &dyn Connection, account: u128, product: 
     Ok(())
 }
 
-/// Agrees on something, or ends it.
+/// Handles a form that creates or ends an agreement.
 pub(super) async fn agree(Path((account, form_name)): Path<(String, String)>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().staff);
     let chosen = AgreementForm::ALL.into_iter().find(|kind| kind.name() == form_name).ok_or_else(Error::no_page)?;

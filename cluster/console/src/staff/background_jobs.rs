@@ -1,7 +1,7 @@
-//! Work that goes on behind the pages: payment files that are carried out, days that are closed.
+//! Background jobs of the console: executing payment files and closing days.
 //!
-//! Where it stands is in the books; what is kept here is only what this process is at, and why something stopped. A file that was
-//! stopped goes on when somebody asks for it again, here or elsewhere.
+//! Progress is stored in the ledger. This module tracks only what this process is running and why a job
+//! stopped. A stopped file resumes when a user requests it again, on this node or another.
 
 use crate::session::Session;
 use fen_api::Network;
@@ -16,26 +16,26 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::runtime::Handle;
 
-/// Uploads that are remembered once they were submitted.
+/// The maximum number of submitted uploads that are remembered.
 const SUBMITTED_MAX: usize = 256;
 
-/// How a piece of work ended, or that it goes on.
+/// The state of a job: running, or stopped with a reason.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum JobState {
     Running,
     Stopped(String),
 }
 
-/// Days that are being closed, or were.
+/// A running or finished day-end job.
 #[derive(Clone, Debug)]
 pub(super) struct DayEndJob {
     pub(super) through: BusinessDate,
     pub(super) progress: DayEndProgress,
-    /// Whether it goes on, and if it was stopped why.
+    /// Whether the job is still running and, if it stopped, why.
     pub(super) state: Option<JobState>,
 }
 
-/// See the module.
+/// The console's background jobs. See the module documentation.
 #[derive(Clone, Default)]
 pub(super) struct BackgroundJobs(Arc<JobRegistry>);
 
@@ -46,7 +46,7 @@ struct JobRegistry {
     submitted: Mutex<Submitted>,
 }
 
-/// Uploads that were submitted: one that is sent again is known, though it lies here no more.
+/// Submitted uploads, so that a resubmission is recognised even after the uploaded file was removed.
 #[derive(Default)]
 pub(super) struct Submitted(BTreeMap<u128, BatchEntry>);
 
@@ -57,7 +57,7 @@ impl Submitted {
 
     pub(super) fn insert(&mut self, upload: u128, entry: BatchEntry) {
         if self.0.len() >= SUBMITTED_MAX {
-            // Their names rise with time.
+            // Upload ids increase with time.
             self.0.pop_first();
         }
         self.0.insert(upload, entry);
@@ -68,7 +68,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Books for work of many commands, each of which is done before the next.
+/// Returns a connection for jobs of many commands, each of which completes before the next starts.
 fn sequential_connection(session: &Session) -> Arc<dyn Connection> {
     match &session.cluster {
         Some(client) => Arc::new(Network::on(Handle::current(), client.clone()).in_order()),
@@ -77,22 +77,23 @@ fn sequential_connection(session: &Session) -> Arc<dyn Connection> {
 }
 
 impl BackgroundJobs {
-    /// Held while a file is submitted: the folder of files has room for one draft.
+    /// Takes the lock that is held while a file is submitted: the payment file directory holds only one draft
+    /// at a time.
     pub(super) fn lock_submissions(&self) -> MutexGuard<'_, Submitted> {
         locked(&self.0.submitted)
     }
 
-    /// What this process is at with a file, or why it was stopped.
+    /// Returns this process's job state for a file: running, or why it stopped.
     pub(super) fn file_state(&self, key: u128) -> Option<JobState> {
         locked(&self.0.files).get(&key).cloned()
     }
 
-    /// The days that are being closed here, or were closed last.
+    /// Returns the running or most recent day-end job of this process.
     pub(super) fn day_end_job(&self) -> Option<DayEndJob> {
         locked(&self.0.days).clone()
     }
 
-    /// Carries out what of a file is due, unless that goes on already.
+    /// Executes the due items of a file, unless a job for it is already running.
     pub(super) fn execute_file(&self, session: &Session, directory: PathBuf, entry: BatchEntry) {
         let (connection, jobs, key) = (sequential_connection(session), self.clone(), entry.file.key);
         let (sums, user) = (session.sums.clone(), session.principal.clone());
@@ -110,7 +111,7 @@ impl BackgroundJobs {
         });
     }
 
-    /// Closes all days up to this one. False where days are being closed already.
+    /// Closes all days through `through`. Returns `false` if a day-end job is already running.
     pub(super) fn close_days(
         &self,
         session: &Session,
@@ -132,7 +133,7 @@ impl BackgroundJobs {
             let report_progress = |progress: &DayEndProgress, state: Option<JobState>| {
                 *locked(&jobs.0.days) = Some(DayEndJob { progress: progress.clone(), state, ..job.clone() });
             };
-            // Payment files that are due on these days are part of it.
+            // Day-end includes the payment files that are due on these days.
             let closed = run_at_low_priority(|| {
                 let bank = PaymentFiles::new(&*connection, directory);
                 day_end::close(&*connection, &bank, &import_rules, through, &mut |progress| {

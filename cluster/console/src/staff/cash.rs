@@ -1,4 +1,5 @@
-//! Cash that customers bring and take: payments with one of the bank's own accounts, which is chosen by its kind.
+//! Cash deposits and withdrawals. These are payments to or from one of the bank's own accounts, which is
+//! selected by its type.
 
 use super::forms::{FieldKind, FormInput};
 use super::show;
@@ -12,13 +13,14 @@ use fen_workflows::formatting::id;
 use maud::{Markup, html};
 use std::time::Duration;
 
-/// Of the bank's own accounts, those that were opened first are offered.
+/// The maximum number of the bank's own accounts that are offered, oldest first.
 const OFFERED_MAX: u32 = 200;
 
-/// How long the list is taken from memory.
+/// How long the list is cached.
 const CACHE_TTL: Duration = Duration::from_mins(5);
 
-/// Accounts without any limit that are no product's: cash, and others of the bank's own.
+/// Returns the accounts that have no limit and belong to no product: cash and the bank's other internal
+/// accounts.
 fn internal_accounts(connection: &dyn Connection) -> Result<Vec<Account>, ConnectionError> {
     let search = AccountSearch {
         flags_without: AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS,
@@ -34,7 +36,8 @@ fn internal_accounts(connection: &dyn Connection) -> Result<Vec<Account>, Connec
     Ok(found)
 }
 
-/// The bank's own accounts in a currency, each an id and its words; none as long as they are being looked up.
+/// Returns the bank's own accounts in a currency as (id, label) pairs. Empty while the lookup is still
+/// running.
 pub(super) async fn choices(session: &Session, ledger: u32) -> Vec<(String, String)> {
     let found = session.sum("the bank's own accounts", Freshness::For(CACHE_TTL), internal_accounts).await;
     let Some((found, _)) = found.ok().and_then(|found| found.value_with_age) else { return Vec::new() };
@@ -47,7 +50,7 @@ pub(super) async fn choices(session: &Session, ledger: u32) -> Vec<(String, Stri
     in_currency.map(choice).collect()
 }
 
-/// Whom a payment is with: the bank's own accounts have no holder with a name.
+/// Renders a payment's counterparty. The bank's own accounts have no named holder.
 pub(super) fn party(session: &Session, party: AccountId, choices: &[(String, String)]) -> Markup {
     let is_internal = choices.iter().any(|(number, _)| *number == id(party.get()));
     html! {
@@ -56,7 +59,7 @@ pub(super) fn party(session: &Session, party: AccountId, choices: &[(String, Str
     }
 }
 
-/// Pays in or out. `way` is `in` or `out`.
+/// Renders the form for a cash deposit or withdrawal. `way` is `in` or `out`.
 pub(super) fn form(
     session: &Session,
     (account, ledger, direction): (&str, u32, &str),

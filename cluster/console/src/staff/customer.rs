@@ -1,4 +1,4 @@
-//! A customer: accounts, loans, a new account, and a loan to be paid out.
+//! The customer page: accounts, loans, and forms to open an account and disburse a loan.
 
 use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
 use super::show::{self, path_id};
@@ -23,7 +23,7 @@ use fen_workflows::order::{CommandOutcome, execute, short_number};
 use maud::{Markup, html};
 use serde_json::json;
 
-/// Accounts of one customer, and their loans with their ledgers.
+/// A customer's accounts, and their loans with each loan's ledger.
 type CustomerAccounts = (Vec<Account>, Vec<(u32, LoanResponse)>);
 
 fn load_accounts(connection: &dyn Connection, customer_id: u64) -> Result<CustomerAccounts, ConnectionError> {
@@ -98,7 +98,7 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
     let row = |(ledger, loan): &(u32, LoanResponse)| {
         let money = |minor: i128| html! { (money(*ledger, minor)) };
         let number = fen_workflows::formatting::parse_id(&loan.id).unwrap_or_default();
-        // What it costs with all fees stands on its own page.
+        // The total cost including fees is shown on the loan's own page.
         vec![
             show::loan(number),
             show::link(&format!("/console/products/{}", loan.product_id), &loan.product_id),
@@ -115,7 +115,7 @@ fn loan_table(strings: &crate::i18n::Staff, loans: &[(u32, LoanResponse)]) -> Ma
     list(&columns, &loans.iter().map(row).collect::<Vec<_>>())
 }
 
-/// Opens an account: for a customer, or for a new one.
+/// Renders the form that opens an account for an existing or a new customer.
 pub(super) async fn open_form(session: &Session, customer: Option<u64>, input: FormInput<'_>) -> Markup {
     let (strings, people) = (&session.messages().staff, &session.messages().people);
     if !session.may(Permission::OpenAccounts) {
@@ -131,7 +131,7 @@ pub(super) async fn open_form(session: &Session, customer: Option<u64>, input: F
         input type="hidden" name="customer" value=(input.text("customer", customer.as_deref().unwrap_or_default()));
         (input.field(strings.currency, "currency", FieldKind::Text, "CNY"))
         @if !products.is_empty() { (input.choice(people.deposit_product, "product_id", &products, "")) }
-        // An overdraft is for who may set limits.
+        // Only users who may set limits can grant an overdraft.
         @if session.may(Permission::Lend) { (input.optional(strings.overdraft, "limit", FieldKind::Sum, "")) }
         button { (strings.open_account) }
     };
@@ -141,20 +141,21 @@ pub(super) async fn open_form(session: &Session, customer: Option<u64>, input: F
     }
 }
 
-/// What an account is opened with.
+/// The submitted fields for opening an account.
 struct AccountOpeningForm {
     /// The form's id.
     form: u128,
     customer: Option<u64>,
     currency: String,
     limit: String,
-    /// By which it earns, and its currency.
+    /// The deposit product and its currency.
     product: Option<(String, u32)>,
 }
 
 impl AccountOpeningForm {
-    /// The first id that is free, or was opened by this very form. A new customer's is a number of its own; further ones are his number
-    /// with a count behind it, `1003/2`.
+    /// Opens the account under the first id that is free or was already opened by this same form. A new
+    /// customer's account gets its own number. Further accounts get the customer number with a suffix, such
+    /// as `1003/2`.
     fn open(&self, connection: &dyn Connection) -> Result<(u128, CommandOutcome), ActionError> {
         let strings = &MessageCatalog::current().staff;
         let currency = Currency::from_code(&self.currency.to_uppercase());
@@ -203,7 +204,7 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
         limit: posted.text("limit").to_owned(),
         product: product.map(|product| (product.product_id.clone(), product.ledger)),
     };
-    // Who may open none hears that, whatever is missing.
+    // A user who may not open accounts gets that error first, whatever fields are missing.
     let may_open = session.may(Permission::OpenAccounts);
     let needs_details = customer.is_none() && session.customers.is_some() && may_open;
     let customer_details = if needs_details { details::parse_details(&posted).map(Some) } else { Ok(None) };
@@ -214,7 +215,8 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
     match opened {
         Ok((number, outcome)) => {
             if let Some(details) = customer_details {
-                // The account is there: a name that is not kept is typed again on its customer's page.
+                // The account already exists. If saving the name fails, it can be entered again on the
+                // customer page.
                 details::save(session, customer::of(number), details).await?;
             }
             let strings = confirmation_message(&outcome, &fill(strings.opened, &[&show::name(number)]));
@@ -229,7 +231,7 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
     }
 }
 
-/// The page of customers before anybody is searched for.
+/// Renders the customers page before any search.
 pub(super) async fn start(session: Session) -> Markup {
     let body = super::search::start(&session).await;
     layout::page(&session, session.messages().staff.customers, &body)

@@ -1,4 +1,4 @@
-//! The end of a business day: what will happen, how far it is, what happened.
+//! The day-end page: a preview, the progress and the result of closing a business day.
 
 use super::forms::{self, PageResult, FormError, rejected};
 use super::files;
@@ -19,9 +19,10 @@ use maud::{Markup, html};
 
 pub(super) async fn page(session: Session, Extension(jobs): Extension<BackgroundJobs>) -> PageResult {
     let strings = &session.messages().staff;
-    // Who closes days hears which files are due, and no more of them.
+    // Users who close days can see which files are due, but no other details of them.
     let may_see_files = session.may(Permission::ReadFiles) || session.may(Permission::RunNodes);
-    // Before the books are asked: days that are said to be closed are closed in the figures, too.
+    // Read this before querying the ledger, so that days reported as closed are also closed in the displayed
+    // values.
     let closing = jobs.day_end_job();
     let found = session.query(move |connection| {
         let files = if may_see_files { connection.batches(None)? } else { Vec::new() };
@@ -52,7 +53,7 @@ pub(super) async fn page(session: Session, Extension(jobs): Extension<Background
     Ok(layout::page(&session, strings.day_end, &body).into_response())
 }
 
-/// What closing the business date does.
+/// Renders a preview of what closing the business date does.
 fn preview(session: &Session, today: Option<BusinessDate>, files: &[BatchEntry]) -> Markup {
     let strings = &session.messages().staff;
     let is_due = |entry: &&BatchEntry| {
@@ -97,7 +98,7 @@ fn form(session: &Session, today: Option<BusinessDate>, entered: &str) -> Markup
     }
 }
 
-/// What was done so far, and what was left.
+/// Renders what has been done so far and what was skipped.
 fn render_progress(strings: &Staff, closing: &DayEndJob) -> Markup {
     let progress = &closing.progress;
     let (through, today) =
@@ -137,7 +138,7 @@ pub(super) async fn close(Extension(jobs): Extension<BackgroundJobs>, posted: Po
         Err(error) => return reject(&error),
     };
     if today.is_some_and(|today| through < today) {
-        // Sent twice, the day is closed by now.
+        // The form was submitted twice, and the day is already closed.
         return Ok(redirect_with_flash(session, "/console/day-end", &fill(strings.closed_already, &[&show::date(through)])));
     }
     let directory = files::directory(session)?;

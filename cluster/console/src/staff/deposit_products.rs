@@ -1,4 +1,4 @@
-//! Deposit products as people choose among them: by rate and term.
+//! Deposit products as presented for selection, by rate and term.
 
 use crate::session::Session;
 use crate::sum_cache::Freshness;
@@ -8,25 +8,25 @@ use fen_json::agreement_reply::DepositProductResponse;
 use fen_terms::shown::{currency, decimal};
 use serde_json::Value;
 
-/// Products that one chooses among; of more, one types the id.
+/// The maximum number of products in a selection list. With more, the user enters the id.
 const CHOICES_MAX: usize = 50;
 
 fn all(connection: &dyn Connection) -> Result<Vec<DepositProductResponse>, ConnectionError> {
     match connection.run_report(question::DepositProducts(())) {
-        // Nodes of an earlier release do not know the question.
+        // Nodes of earlier releases do not support this query.
         Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
         found => Ok(found?.into_iter().flatten().collect()),
     }
 }
 
-/// All of them; none as long as they are being looked up.
+/// Returns all deposit products. Empty while the lookup is still running.
 pub(super) async fn cached(session: &Session) -> Vec<DepositProductResponse> {
     let found = session.sum("deposit products", Freshness::UntilChanged, all).await;
     let found = found.ok().and_then(|found| found.value_with_age);
     found.map(|(found, _)| found.to_vec()).unwrap_or_default()
 }
 
-/// `0.35 %`, or the lowest and the highest of several rates.
+/// Formats the rate, such as `0.35 %`, or the lowest and highest of several rates.
 fn rates(terms: &Value) -> String {
     let single_rate = terms["annual_rate"].as_str().map(str::to_owned);
     let tiers = terms["tiers"].as_array().into_iter().flatten();
@@ -38,14 +38,14 @@ fn rates(terms: &Value) -> String {
     single_rate.map(|rate| decimal(&rate)).or_else(rate_range).map_or_else(String::new, |rates| format!("{rates} %"))
 }
 
-/// How long money is put away; nothing where it comes and goes.
+/// Formats the product's fixed term, or returns `None` for an instant-access product.
 pub(super) fn term(product: &DepositProductResponse) -> Option<String> {
     let (term, strings) = (&product.terms["term"], &MessageCatalog::current().people);
     let months = term["months"].as_u64().map(|months| fill(strings.for_months, &[&months]));
     months.or_else(|| term["matures_on"].as_str().map(|day| fill(strings.until_day, &[&day])))
 }
 
-/// The products of a currency, or of all, each an id and its words; nothing where there are none, or too many.
+/// Returns the products in one currency or in all as (id, label) pairs. Empty if there are none or too many.
 pub(super) fn choices(
     products: &[DepositProductResponse],
     ledger: Option<u32>,

@@ -1,4 +1,4 @@
-//! What the customer file has of somebody: shown, changed, erased.
+//! Displays, changes and erases a customer's details in the customer file.
 
 use super::forms::{FieldKind, PageResult, FormInput, FormError, rejected};
 use super::show::path_id;
@@ -13,7 +13,7 @@ use fen_customers::{CustomerDetails, DetailField};
 use fen_workflows::customer::{self, Unsettled};
 use maud::{Markup, html};
 
-/// What a field is called.
+/// Returns the label of a field.
 pub(super) fn label(strings: &People, field: DetailField) -> &'static str {
     match field {
         DetailField::Name => strings.name,
@@ -26,7 +26,7 @@ pub(super) fn label(strings: &People, field: DetailField) -> &'static str {
     }
 }
 
-/// The fields of a form, filled in as it is. A name must be there.
+/// Renders the form fields, prefilled with the current details. The name is required.
 pub(super) fn fields(strings: &People, details: &CustomerDetails, input: FormInput<'_>) -> Markup {
     html! {
         @for field in DetailField::ALL {
@@ -40,7 +40,7 @@ pub(super) fn fields(strings: &People, details: &CustomerDetails, input: FormInp
     }
 }
 
-/// What was typed into [`fields`]; an empty one takes its text away.
+/// Parses the input of [`fields`]. An empty field clears its value.
 pub(super) fn parse_details(posted: &PostedForm) -> Result<CustomerDetails, FormError> {
     let mut details = CustomerDetails::default();
     for field in DetailField::ALL {
@@ -50,7 +50,7 @@ pub(super) fn parse_details(posted: &PostedForm) -> Result<CustomerDetails, Form
     if details.get(DetailField::Name).is_empty() { Err(missing()) } else { Ok(details) }
 }
 
-/// Keeps what was typed of a customer; what is to be said of it beside that it is done.
+/// Saves a customer's details. Returns a warning to show with the confirmation, if any.
 pub(super) async fn save(
     session: &Session,
     customer: u64,
@@ -61,7 +61,7 @@ pub(super) async fn save(
     Ok(if is_replicated { "" } else { session.messages().people.not_yet_replicated })
 }
 
-/// What there is of a customer, and the forms that change it.
+/// Renders a customer's details and the forms that change them.
 pub(super) fn render(session: &Session, customer: u64, details: Option<&CustomerDetails>) -> Markup {
     let strings = &session.messages().people;
     if session.customers.is_none() {
@@ -120,7 +120,7 @@ pub(super) async fn change(Path(customer_param): Path<String>, posted: PostedFor
     }
 }
 
-/// Erases who has nothing at the bank any more.
+/// Erases a customer who has no remaining balances or loans at the bank.
 pub(super) async fn erase(Path(customer_param): Path<String>, posted: PostedForm) -> PageResult {
     let (session, strings) = (&posted.session, &posted.session.messages().people);
     let number = customer::of(path_id(&customer_param)?);

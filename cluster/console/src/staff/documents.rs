@@ -1,4 +1,5 @@
-//! What is printed for a customer, or sent: statements, receipts, schedules and reminders, in the reader's language.
+//! Customer documents for printing or sending: statements, receipts, schedules and reminders, in the user's
+//! language.
 
 use super::forms::PageResult;
 use super::show::{PageQuery, path_id, query_param};
@@ -14,7 +15,7 @@ use fen_paper::{Fonts, Language, CustomerDocument, DocumentError, DocumentFormat
 use fen_terms::Day;
 use maud::{Markup, html};
 
-/// Ways to papers, each an address and its words.
+/// Renders links to documents from (URL, label) pairs.
 pub(super) fn links(documents: &[(String, &str)]) -> Markup {
     html! {
         p { @for (index, (address, label)) in documents.iter().enumerate() {
@@ -36,14 +37,14 @@ fn page_error(cause: DocumentError) -> Error {
     }
 }
 
-/// Makes a paper and writes it, on a thread that may wait.
+/// Builds and serializes a document on a blocking thread.
 async fn download(
     session: &Session,
     format: DocumentFormat,
     build: impl FnOnce(&DocumentSource<'_>) -> Result<CustomerDocument, DocumentError> + Send + 'static,
 ) -> PageResult {
     let files = session.host.files_directory();
-    // Who may not see names gets papers without them.
+    // Users who may not see customer names get documents without them.
     let customers = session.customers.clone().filter(|_| session.may(Permission::ReadCustomers));
     let written = session.query(move |books| {
         let write = || -> Result<(String, Vec<u8>), DocumentError> {
@@ -63,7 +64,8 @@ async fn download(
         Ok(write())
     });
     let (name, bytes) = written.await?.map_err(page_error)?;
-    // What pages forbid would keep some browsers from showing a PDF in their place: it is opened from where it is saved.
+    // The pages' security policy would stop some browsers from displaying a PDF inline, so it is sent as a
+    // download.
     let headers = [
         (header::CONTENT_TYPE, format.media_type().to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}\"")),
@@ -72,13 +74,13 @@ async fn download(
     Ok(response)
 }
 
-/// The two parts of a file's name, `schedule` and its format.
+/// Splits a file name into its stem, such as `schedule`, and its format.
 fn parse_file_name(file: &str) -> Result<(&str, DocumentFormat), Error> {
     let (name, extension) = file.split_once('.').ok_or_else(Error::no_page)?;
     Ok((name, DocumentFormat::from_extension(extension).ok_or_else(Error::no_page)?))
 }
 
-/// The days that are asked for; all where none are.
+/// Returns the requested date range, which is unbounded by default.
 fn days(query: &PageQuery) -> Result<StatementDays, Error> {
     let day = |name| match query_param(query, name) {
         "" => Ok(None),
@@ -87,7 +89,7 @@ fn days(query: &PageQuery) -> Result<StatementDays, Error> {
     Ok((day("from")?, day("to")?))
 }
 
-/// `statement.pdf` or `statement.csv`.
+/// Serves `statement.pdf` or `statement.csv`.
 pub(super) async fn account_document(
     session: Session,
     Path((account, file)): Path<(String, String)>,
@@ -102,7 +104,7 @@ pub(super) async fn account_document(
     }
 }
 
-/// `schedule.pdf`, `schedule.csv` or `reminder.pdf`.
+/// Serves `schedule.pdf`, `schedule.csv` or `reminder.pdf`.
 pub(super) async fn loan_document(session: Session, Path((loan, file)): Path<(String, String)>) -> PageResult {
     let loan = path_id(&loan)?;
     match parse_file_name(&file)? {

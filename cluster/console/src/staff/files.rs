@@ -1,8 +1,8 @@
-//! Payment files: dropped, looked at, submitted, released by a second person, watched, answered.
+//! Payment file pages: upload, check, submission, maker-checker approval, monitoring and status reports.
 //!
-//! A file that was looked at lies among the [uploads](fen_payments::uploads) until it is submitted, so that it is sent once. The rules are
-//! the bank's: `rules.toml` in the folder of files, or one of `rules/*.toml` by its name. Who submits a file chooses among them, and makes
-//! none.
+//! A checked file is stored among the [uploads](fen_payments::uploads) until it is submitted, so that it is
+//! uploaded only once. The bank defines the rules: `rules.toml` in the files directory, or a named file in
+//! `rules/*.toml`. The submitter selects among them and cannot define any.
 
 mod check_result;
 mod templates;
@@ -43,15 +43,16 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::runtime::Handle;
 
-/// How often it is looked whether there are uploads that nobody submits.
+/// The interval between checks for abandoned uploads.
 const CLEANUP_INTERVAL: Duration = Duration::from_mins(1);
 
-/// Where the files of this console lie.
+/// Returns the directory in which this console stores files.
 pub(super) fn directory(session: &Session) -> Result<PathBuf, Error> {
     session.host.files_directory().ok_or_else(|| Error::not_found(MessageCatalog::current().staff.no_files_here))
 }
 
-/// Does something with the bank's files, on a thread that may wait: they can be long, and payments go first.
+/// Runs an action on the bank's payment files on a blocking thread. Files can be large, and payments take
+/// priority.
 pub(super) async fn with_payment_files<T: Send + 'static>(
     session: &Session,
     directory: PathBuf,
@@ -60,7 +61,7 @@ pub(super) async fn with_payment_files<T: Send + 'static>(
     session.query(move |connection| Ok(run_at_low_priority(|| work(&PaymentFiles::new(connection, directory))))).await
 }
 
-/// Why something was not done with a file, as the page says it.
+/// Converts a payment file error to the error that the page displays.
 fn page_error(page_error: &FilesError) -> Error {
     match page_error {
         FilesError::Unknown => Error::not_found(page_error.to_string()),
@@ -72,7 +73,7 @@ fn page_error(page_error: &FilesError) -> Error {
     }
 }
 
-/// Who paid or was paid, and what for, for each line of a statement.
+/// Returns the counterparty and purpose for each line of a statement.
 pub(super) async fn reasons(
     session: &Session,
     lines: &[StatementLine],
@@ -90,7 +91,8 @@ pub(super) async fn reasons(
             .map(|line| reason(remittance_texts.for_line(line), line.transfer.credit_account_id == account));
         Ok(purposes.collect())
     });
-    // Payments by hand have theirs in the customer file; without an answer a statement is shorter, and right otherwise.
+    // Manual payments store their purpose in the customer file. If the lookup fails, the statement has less
+    // detail but is still correct.
     let payments: Vec<u64> = lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
     let manual_purposes = session.query_customers(move |file| file.purposes(&payments));
     let (file_purposes, manual_purposes) = tokio::join!(file_purposes, manual_purposes);
@@ -99,7 +101,7 @@ pub(super) async fn reasons(
     Ok(file_purposes.into_iter().zip(manual_purposes).map(|(file_purpose, manual_purposes)| file_purpose.or(manual_purposes)).collect())
 }
 
-/// The names of the bank's rules, beside its usual ones.
+/// Returns the names of the bank's rule sets, in addition to the default one.
 fn rules(directory: &std::path::Path) -> Vec<(String, String)> {
     let mut names = vec![(String::new(), MessageCatalog::current().staff.default_rules.to_owned())];
     let found = std::fs::read_dir(directory.join("rules")).into_iter().flatten().flatten();
@@ -110,7 +112,7 @@ fn rules(directory: &std::path::Path) -> Vec<(String, String)> {
     names
 }
 
-/// The rules of a name that the bank has.
+/// Loads the bank's rule set with this name.
 pub(super) fn load_rules(directory: &std::path::Path, name: &str) -> Result<LoadedRules, FormError> {
     let path = match name {
         "" => directory.join("rules.toml"),
@@ -156,7 +158,7 @@ pub(super) fn upload_form(session: &Session) -> Markup {
     }
 }
 
-/// Files as a table.
+/// Renders files as a table.
 pub(super) fn list(session: &Session, entries: &[BatchEntry]) -> Markup {
     let strings = &session.messages().staff;
     let columns = [
@@ -185,14 +187,14 @@ pub(super) fn list(session: &Session, entries: &[BatchEntry]) -> Markup {
 
 fn sum(entry: &BatchEntry) -> String {
     let (file, ledger) = (&entry.file, entry.file.ledger.get());
-    // Nothing where the caller is not shown it.
+    // Empty if the caller may not see the sum.
     if ledger == 0 {
         return String::new();
     }
     format!("{} {}", decimal(&format_sum(file, file.sum)), currency_code(ledger))
 }
 
-/// Where a file stands, in words.
+/// Formats the status of a file.
 fn status_text(strings: &Staff, entry: &BatchEntry) -> String {
     let (position, items) = (count(entry.progress.position), count(entry.file.items));
     match entry.state {
@@ -206,7 +208,7 @@ fn status_text(strings: &Staff, entry: &BatchEntry) -> String {
     }
 }
 
-/// Lets go of uploads that nobody submits, for as long as the console is there.
+/// Periodically removes abandoned uploads for as long as the console exists.
 pub(crate) fn clean_up_uploads(host: &Arc<dyn Host>) {
     let (Some(files), Ok(runtime)) = (host.files_directory(), Handle::try_current()) else { return };
     let (host, uploads) = (Arc::downgrade(host), Uploads::in_dir(&files));
@@ -230,7 +232,7 @@ pub(super) async fn check(posted: PostedForm) -> PageResult {
         Ok(rules) => rules,
         Err(error) => return reject(&error),
     };
-    // A name of its own for each sending: of two at once neither is in the other's way.
+    // Each upload gets a unique name, so that concurrent uploads do not conflict.
     let (name, id) = (new_id(), posted.text("message_id").to_owned());
     let (bytes, uploads) = (upload.bytes.clone(), Uploads::in_dir(&directory));
     let checked = with_payment_files(session, directory, move |payment_files| {
@@ -240,7 +242,7 @@ pub(super) async fn check(posted: PostedForm) -> PageResult {
             .map_err(disk)
             .and_then(|stored| payment_files.check(&stored, &rules, Some(id.as_str()).filter(|id| !id.is_empty())));
         if checked.is_err() {
-            // What is left is removed later.
+            // If this fails, the periodic cleanup removes the upload.
             drop(uploads.remove(name));
         }
         checked
@@ -259,12 +261,12 @@ pub(super) async fn check(posted: PostedForm) -> PageResult {
     }
 }
 
-/// Who does something with a file: who is logged in, or on a ledger in this process who says so.
+/// Returns the acting user: the logged-in user or, for an in-process ledger, the name entered in the form.
 pub(super) fn acting_user(posted: &PostedForm) -> String {
     if posted.session.principal.is_empty() { posted.text("by").to_owned() } else { posted.session.principal.clone() }
 }
 
-/// Asks for a name where nobody is logged in by one.
+/// Renders a name field if no named user is logged in.
 pub(super) fn user_field(session: &Session) -> Markup {
     html! {
         @if session.principal.is_empty() { (layout::field(session.messages().staff.your_name, "by", "text", "")) }
@@ -310,14 +312,14 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
         let id = Some(id.as_str()).filter(|id| !id.is_empty());
         let entered = payment_files.register(&path, &rules, (&by, id), on_repeats).map(|entered| entered.entry);
         match &entered {
-            // Asked again, they may take it.
+            // A retry may succeed, so keep the upload.
             Err(FilesError::Books(_) | FilesError::Stopped(_) | FilesError::Store(FileStoreError::Io(..))) => {
                 return entered.map(Some);
             }
             Err(_rejected) => {}
             Ok(entry) => submitted.insert(upload, entry.clone()),
         }
-        // What is left is removed later.
+        // If this fails, the periodic cleanup removes the upload.
         drop(uploads.remove(upload));
         entered.map(Some)
     });
@@ -340,7 +342,8 @@ pub(super) async fn submit(Extension(jobs): Extension<BackgroundJobs>, posted: P
     Ok(redirect_with_flash(session, &format!("/console/files/{key:x}"), &notice))
 }
 
-/// Gives what payers wrote to all nodes, so that statements tell it wherever they are asked for. Nobody waits for it.
+/// Distributes the payers' remittance texts to all nodes in the background, so that statements include them
+/// on any node.
 fn share(session: &Session, directory: PathBuf, entry: BatchEntry) {
     let connection = session.books.clone();
     tokio::task::spawn_blocking(move || {
@@ -371,7 +374,8 @@ pub(super) async fn file_page(
     Path(file_param): Path<String>,
 ) -> PageResult {
     let strings = &session.messages().staff;
-    // Before the books are asked: what is said to be at an end is at its end in the figures, too.
+    // Read this before querying the ledger, so that a job reported as finished is also finished in the
+    // displayed values.
     let job_state = jobs.file_state(key(&file_param)?);
     let entry = entry_of(&session, &file_param).await?;
     let (file, progress) = (&entry.file, &entry.progress);
@@ -474,7 +478,7 @@ pub(super) async fn decide(
 }
 
 pub(super) async fn status_report(session: Session, Path((file_param, name)): Path<(String, String)>) -> PageResult {
-    // The file lies here, so the books are not asked who may read it.
+    // The file is stored locally, so the ledger does not check read permission for it.
     if !session.may(Permission::ReadFiles)
         && let Ok(principal) = session.principal.parse()
     {

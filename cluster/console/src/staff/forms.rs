@@ -1,4 +1,4 @@
-//! Forms as people fill them in: what was typed stays when it is refused, and the field that is wrong says why.
+//! Form handling: a rejected form keeps its input, and the invalid field shows the reason.
 
 use super::show;
 use crate::error::Error;
@@ -15,13 +15,13 @@ use fen_workflows::formatting::{example, grouped_amount};
 use fen_workflows::order::{OrderError, CommandOutcome};
 use maud::{Markup, html};
 
-/// What a page or an action answers.
+/// The result of a page or form handler.
 pub(super) type PageResult = Result<Response, Error>;
 
-/// What of a form cannot be taken, and why.
+/// A validation error in a form.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct FormError {
-    /// By the name of its field; empty for the form as a whole.
+    /// The field name. Empty if the error concerns the entire form.
     pub(super) field: String,
     pub(super) message: String,
 }
@@ -32,7 +32,7 @@ impl FormError {
     }
 }
 
-/// Why something was not done.
+/// The reason why an action failed.
 pub(super) enum ActionError {
     FormError(FormError),
     Ledger(ConnectionError),
@@ -54,7 +54,7 @@ impl From<OrderError> for ActionError {
     fn from(error: OrderError) -> Self {
         match error {
             OrderError::Field { field, reason } => {
-                // A list of one event stands around some orders.
+                // Some commands are wrapped in a list of one event.
                 let field = field.trim_start_matches("events[0].").to_owned();
                 Self::FormError(FormError { field, message: reason })
             }
@@ -64,7 +64,7 @@ impl From<OrderError> for ActionError {
     }
 }
 
-/// Does something with the books, on a thread that may wait: done, or what of the form is wrong.
+/// Runs an action against the ledger on a blocking thread. Returns its result or a validation error.
 pub(super) async fn run_action<T: Send + 'static>(
     session: &Session,
     work: impl FnOnce(&dyn Connection) -> Result<T, ActionError> + Send + 'static,
@@ -77,7 +77,8 @@ pub(super) async fn run_action<T: Send + 'static>(
     result.await
 }
 
-/// An outcome that says it was done, now or before; else which field the books refuse, and why.
+/// Accepts an outcome that succeeded now or earlier. Otherwise returns the field that the ledger rejected and
+/// the reason.
 pub(super) fn check_outcome(outcome: CommandOutcome) -> Result<CommandOutcome, FormError> {
     if outcome.is_done() {
         return Ok(outcome);
@@ -86,7 +87,7 @@ pub(super) fn check_outcome(outcome: CommandOutcome) -> Result<CommandOutcome, F
     Err(FormError { field: field.to_owned(), message })
 }
 
-/// Says what was done, and of a form that was sent before that nothing was done again.
+/// Builds the confirmation message. For a resubmitted form, it adds that nothing was executed again.
 pub(super) fn confirmation_message(outcome: &CommandOutcome, message: &str) -> String {
     if outcome.is_duplicate() {
         format!("{} {message}", MessageCatalog::current().staff.already_processed)
@@ -95,12 +96,12 @@ pub(super) fn confirmation_message(outcome: &CommandOutcome, message: &str) -> S
     }
 }
 
-/// An account, a loan or whatever is named by an id in a form.
+/// Parses an id field, such as an account or a loan.
 pub(super) fn id(posted: &PostedForm, field: &str) -> Result<u128, FormError> {
     show::read(posted.text(field)).map_err(|_| FormError::of(field, MessageCatalog::current().staff.invalid_id))
 }
 
-/// An amount above nothing, as people write it, in minor units.
+/// Parses a positive amount as entered by a user into minor units.
 pub(super) fn amount(text: &str, field: &str, ledger: u32) -> Result<u128, FormError> {
     let strings = &MessageCatalog::current().staff;
     match grouped_amount(text, ledger) {
@@ -113,7 +114,7 @@ pub(super) fn amount(text: &str, field: &str, ledger: u32) -> Result<u128, FormE
     }
 }
 
-/// A day; none where the field is empty.
+/// Parses a date. Returns `None` if the field is empty.
 pub(super) fn day(text: &str, field: &str) -> Result<Option<Day>, FormError> {
     if text.is_empty() {
         return Ok(None);
@@ -121,24 +122,24 @@ pub(super) fn day(text: &str, field: &str) -> Result<Option<Day>, FormError> {
     Day::parse(text).map(Some).ok_or_else(|| FormError::of(field, MessageCatalog::current().staff.invalid_date))
 }
 
-/// How a field is typed.
+/// The input type of a field.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum FieldKind {
     Text,
     /// An id.
     Id,
-    /// An amount of a ledger's currency.
+    /// An amount in a ledger's currency.
     Amount(u32),
-    /// An amount whose currency follows from another field.
+    /// An amount whose currency is determined by another field.
     Sum,
-    /// A number with decimals, such as a rate.
+    /// A decimal number, such as a rate.
     Decimal,
-    /// A whole number.
+    /// An integer.
     Count,
     Date,
 }
 
-/// What stands in a form: nothing yet, or what was typed and refused.
+/// The contents of a form: either none yet, or the input of a rejected submission.
 #[derive(Clone, Copy, Default)]
 pub(super) struct FormInput<'a> {
     rejected: Option<(&'a PostedForm, &'a FormError)>,
@@ -149,7 +150,7 @@ impl<'a> FormInput<'a> {
         Self { rejected: Some((posted, error_for)) }
     }
 
-    /// What was typed into a field, or what stands there at first.
+    /// Returns the submitted value of a field, or its initial value.
     pub(super) fn text(&self, name: &str, initial: &'a str) -> &'a str {
         self.rejected.map_or(initial, |(posted, _)| posted.text(name))
     }
@@ -158,12 +159,12 @@ impl<'a> FormInput<'a> {
         self.rejected.filter(|(_, error_for)| error_for.field == name).map(|(_, error_for)| error_for.message.as_str())
     }
 
-    /// A field that must be filled in.
+    /// Renders a required field.
     pub(super) fn field(&self, label: &str, name: &str, kind: FieldKind, initial: &str) -> Markup {
         self.input((label, name), kind, initial, true)
     }
 
-    /// A field that may stay empty.
+    /// Renders an optional field.
     pub(super) fn optional(&self, label: &str, name: &str, kind: FieldKind, initial: &str) -> Markup {
         self.input((label, name), kind, initial, false)
     }
@@ -198,7 +199,7 @@ impl<'a> FormInput<'a> {
         }
     }
 
-    /// A choice among these, each a value and its words.
+    /// Renders a selection from (value, label) pairs.
     pub(super) fn choice(
         &self,
         label: &str,
@@ -214,8 +215,8 @@ impl<'a> FormInput<'a> {
     }
 }
 
-/// Asks before something unusual is done: all that was typed is sent again by who says yes. Nothing where there is no doubt, or it was
-/// answered. `about` says what would be done.
+/// Renders a confirmation page before an unusual action. Confirming resubmits all input. Returns `None` if
+/// there are no warnings or the user has already confirmed. `summary` describes the action.
 pub(super) fn confirm_first(
     posted: &PostedForm,
     (action, back): (&str, &str),
@@ -238,12 +239,12 @@ pub(super) fn confirm_first(
     Some(layout::page(&posted.session, strings.confirm_title, &body).into_response())
 }
 
-/// Whether somebody has said yes to such a question.
+/// Returns whether the user has confirmed the warnings.
 pub(super) fn is_confirmed(posted: &PostedForm) -> bool {
     posted.text("sure") == "yes"
 }
 
-/// The page that a refused form gets: why, and the form again with what was typed.
+/// Renders the page for a rejected form: the reason, and the form again with its input.
 pub(super) fn rejected(session: &Session, title: &str, back: &str, error: &FormError, form: &Markup) -> Response {
     let strings = &session.messages().staff;
     let body = html! {

@@ -1,4 +1,4 @@
-//! The start page of each job: what waits, and what is usually done first.
+//! The home page of each job: pending work and the most common first actions.
 
 use super::forms::{FieldKind, PageResult, FormInput};
 use super::show::{self, PageQuery, query_param};
@@ -25,9 +25,9 @@ use maud::{Markup, html};
 use std::cmp::Reverse;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Files that are shown, beside those that wait.
+/// The number of files shown in addition to those that await approval.
 const RECENT_FILES_MAX: usize = 10;
-/// Loans that are named one by one.
+/// The maximum number of loans listed individually.
 const LISTED_LOANS_MAX: usize = 50;
 
 pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
@@ -50,7 +50,7 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     Ok(layout::page(&session, labels.frame.home, &body).into_response())
 }
 
-/// What waits for a second person, and may be released by who asks.
+/// Returns the pending proposals that the current user may approve.
 async fn approvable_proposals(session: &Session) -> Result<Vec<ProposalView>, Error> {
     let Some(client) = session.cluster.as_ref().filter(|_| session.may(Permission::View)) else {
         return Ok(Vec::new());
@@ -123,7 +123,8 @@ async fn credit(session: &Session) -> Result<Markup, Error> {
     })
 }
 
-/// Applications that a model left to a person. Nodes of an earlier release do not tell them.
+/// Returns the applications that a model referred for manual review. Nodes of an earlier release do not
+/// report them.
 async fn applications(session: &Session) -> Vec<DecisionResponse> {
     let found = session.query(|connection| connection.run_report(question::ReferredDecisions(()))).await;
     let mut found: Vec<DecisionResponse> = found.unwrap_or_default().into_iter().flatten().collect();
@@ -144,10 +145,10 @@ fn applications_table(session: &Session, applications: &[DecisionResponse]) -> M
     list(&columns, &applications.iter().map(row).collect::<Vec<_>>())
 }
 
-/// Loans to look at, with the currencies of their accounts.
+/// Returns the loans on the watch list, with the currency of each loan's account.
 fn watch_list(connection: &dyn Connection) -> Result<Vec<(u32, LoanSummary)>, ConnectionError> {
     let mut loans: Vec<LoanSummary> = match connection.run_report(question::LoansToWatch(())) {
-        // Nodes of an earlier release do not know the question.
+        // Nodes of an earlier release do not support this query.
         Err(ConnectionError::Rejected(_)) => return Ok(Vec::new()),
         found => found?.into_iter().flatten().collect(),
     };

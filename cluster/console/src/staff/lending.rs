@@ -1,4 +1,4 @@
-//! A loan is paid out, from the page of its borrower.
+//! Disburses a loan from the borrower's page.
 
 use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
 use super::products::{self, Product};
@@ -20,13 +20,13 @@ use fen_workflows::{customer, files, first_day};
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
-/// The borrower's accounts, each an id and its words, and the products.
+/// The borrower's accounts as (id, label) pairs, and the products.
 type Choices<'a> = (&'a [(String, String)], &'a [Product]);
 
-/// Products that one chooses among; of more, one types the id.
+/// The maximum number of products in a selection list. With more, the user enters the id.
 const CHOICES_MAX: usize = 50;
 
-/// Accounts to choose among, with what they have.
+/// Returns the selectable accounts, labelled with their balances.
 pub(super) fn account_choices(accounts: &[Account]) -> Vec<(String, String)> {
     let choice = |account: &Account| {
         let (name, currency) = (show::name(account.id.get()), currency(account.ledger.get()));
@@ -35,7 +35,7 @@ pub(super) fn account_choices(accounts: &[Account]) -> Vec<(String, String)> {
     accounts.iter().map(choice).collect()
 }
 
-/// Pays a loan out.
+/// Renders the disbursement form.
 pub(super) fn form(
     session: &Session,
     action: &str,
@@ -78,7 +78,7 @@ pub(super) fn form(
     }
 }
 
-/// A loan as it was typed.
+/// A submitted disbursement form.
 struct DisbursementRequest {
     event: u128,
     account: u128,
@@ -106,12 +106,12 @@ impl DisbursementRequest {
         })
     }
 
-    /// Pays it out; its number, and what was done.
+    /// Disburses the loan. Returns its id and a confirmation message.
     fn send(&self, connection: &dyn Connection) -> Result<(u128, String), ActionError> {
         let strings = &MessageCatalog::current().staff;
         if connection.day_end_status()?.business_date.is_none() {
             let first_date = self.on.ok_or_else(|| FormError::of("on", strings.no_day_yet))?;
-            // The first loan's day becomes the business date, and stays.
+            // The date of the first loan permanently sets the initial business date.
             if let Some(warning) = first_day::implausibility(first_date, files::now(&Rules::default()).0) {
                 return Err(FormError::of("on", warning).into());
             }
@@ -133,7 +133,7 @@ impl DisbursementRequest {
             execute(connection, &command)
         };
         let (mut loan, mut outcome) = (free_id, disburse(free_id)?);
-        // Of a form that was sent before, the loan is there: it has one of the numbers that are passed by.
+        // If the form was submitted before, its loan already exists under one of the ids that were skipped.
         let mut skipped_ids = short_number(self.event)..free_id;
         while outcome.status == "exists_with_different_loan_id"
             && let Some(other) = skipped_ids.next()
@@ -159,7 +159,7 @@ pub(super) async fn disburse(Path(customer_param): Path<String>, posted: PostedF
     match result {
         Ok((loan, message)) => Ok(redirect_with_flash(session, &format!("/console/loans/{}", id(loan)), &message)),
         Err(mut error) => {
-            // The form has one field for either rate.
+            // The form has a single field for both kinds of rate.
             if ["annual_rate", "daily_rate"].contains(&error.field.as_str()) {
                 "rate".clone_into(&mut error.field);
             }
@@ -174,7 +174,7 @@ pub(super) async fn disburse(Path(customer_param): Path<String>, posted: PostedF
     }
 }
 
-/// The number of a loan as its own document has it.
+/// Returns the id in a loan's document.
 pub(super) fn loan_id(loan: &LoanResponse) -> u128 {
     parse_id(&loan.id).unwrap_or_default()
 }

@@ -1,4 +1,4 @@
-//! A loan: what is owed and how that went, its instalments, its events, and what can be done to it.
+//! The loan page: the amounts owed and their history, the instalments, the events and the available actions.
 
 use super::forms::PageResult;
 use super::loan_actions;
@@ -24,10 +24,10 @@ use maud::{Markup, html};
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-/// Postings that are told.
+/// The maximum number of postings displayed.
 const POSTINGS_MAX: u32 = 2_000;
 
-/// Days in the picture, at most.
+/// The maximum number of days in the chart.
 const CHART_DAYS_MAX: usize = 60;
 
 /// A loan with its currency.
@@ -36,12 +36,12 @@ pub(super) struct LoanWithCurrency {
     pub(super) ledger: u32,
 }
 
-/// The first instalment from today on of which something is left.
+/// Returns the first instalment due today or later that has an outstanding amount.
 pub(super) fn next_due(loan: &LoanResponse) -> Option<&InstalmentView> {
     loan.instalments.iter().find(|row| row.due_on >= loan.as_of && row.outstanding.total().0 > 0)
 }
 
-/// A loan as it stands.
+/// Fetches the current state of a loan.
 pub(super) fn load_loan(connection: &dyn Connection, number: u128) -> Result<Option<LoanWithCurrency>, ConnectionError> {
     let Some(loan) = connection.loan(number)? else { return Ok(None) };
     let account = AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
@@ -49,7 +49,7 @@ pub(super) fn load_loan(connection: &dyn Connection, number: u128) -> Result<Opt
     Ok(Some(LoanWithCurrency { loan, ledger }))
 }
 
-/// An event with its postings, the first of which bears its id.
+/// An event with its postings. The first posting has the event's id.
 struct LoanPageEvent {
     id: u128,
     name: &'static str,
@@ -57,8 +57,8 @@ struct LoanPageEvent {
     postings: Vec<Transfer>,
 }
 
-/// The events behind some postings, in their order. What day-end collects has ids of the bank's own: there a new event is told by its
-/// name and day.
+/// Groups postings into events, in order. Day-end collections have internal ids, so among those a new event
+/// is detected by its name and date.
 fn events(postings: Vec<Transfer>) -> Vec<LoanPageEvent> {
     let mut events: Vec<LoanPageEvent> = Vec::new();
     for posting in postings {
@@ -74,7 +74,7 @@ fn events(postings: Vec<Transfer>) -> Vec<LoanPageEvent> {
 }
 
 impl LoanPageEvent {
-    /// What went from a customer to the bank, or back.
+    /// Returns the amount that moved between a customer and the bank, in either direction.
     fn paid(&self) -> u128 {
         let is_control = |account| fen_ledger::control_role(account).is_some();
         let is_paid = |posting: &&Transfer| {
@@ -96,7 +96,7 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
     });
     let found = found.await?;
     let (view, events, moved) = found.ok_or_else(|| Error::not_found(fill(strings.no_loan, &[&loan_param])))?;
-    // History may have to be read far back for who asked for them: the page does not wait.
+    // Finding the requesters may require reading far back in history, so the page does not wait for it.
     let ids: Vec<TransferId> = events.iter().map(|event| TransferId::new(event.id)).collect();
     let name = format!("asked for loan {number}, {}", ids.len());
     let lookup = session.slow_lookup((name, started), move |connection| connection.asked_by(ids.clone())).await.ok();
@@ -119,7 +119,7 @@ pub(super) async fn page(session: Session, Path(loan_param): Path<String>) -> Pa
     Ok(layout::page(&session, &format!("{} {}", strings.loan, id(number)), &body).into_response())
 }
 
-/// What is printed of a loan.
+/// Returns the links to a loan's printable documents.
 fn files(session: &Session, view: &LoanWithCurrency, loan: &str) -> Vec<(String, &'static str)> {
     let (strings, is_late) = (&session.messages().people, view.loan.overdue.total().0 > 0);
     let all = [
@@ -176,14 +176,14 @@ fn head(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     }
 }
 
-/// The principal that is owed: up to today as it was, then as the schedule has it.
+/// Renders the outstanding principal: actual values up to today, then scheduled ones.
 fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[LoanPageEvent]) -> Markup {
     let ledger = view.ledger;
     let points = owed(&view.loan, events);
     if points.len() < 2 {
         return html! {};
     }
-    // Evenly chosen where there are too many, and always the last one.
+    // If there are too many points, sample them evenly and always include the last.
     let step = points.len().div_ceil(CHART_DAYS_MAX);
     let last = points.len() - 1;
     let sampled = points.into_iter().enumerate().filter(|(index, _)| index % step == 0 || *index == last);
@@ -198,7 +198,8 @@ fn principal_chart(strings: &Staff, view: &LoanWithCurrency, events: &[LoanPageE
     })
 }
 
-/// Days with the principal owed at their end. What others lent is not in the loan's own postings: then it begins today.
+/// Returns the outstanding principal at the end of each day. Co-lenders' shares are not in the loan's own
+/// postings, so for such loans the series starts today.
 fn owed(loan: &LoanResponse, events: &[LoanPageEvent]) -> Vec<(String, i128)> {
     let mut days: BTreeMap<String, i128> = BTreeMap::new();
     for posting in events.iter().flat_map(|event| &event.postings) {
@@ -221,7 +222,7 @@ fn owed(loan: &LoanResponse, events: &[LoanPageEvent]) -> Vec<(String, i128)> {
     if points.last().is_none_or(|(day, _)| *day < loan.as_of) {
         points.push((loan.as_of.clone(), today));
     }
-    // What is late is taken to be paid with the next instalment.
+    // Assume that overdue principal is paid with the next instalment.
     let late = loan.instalments.iter().filter(|row| row.due_on < loan.as_of);
     let mut remaining = today - late.map(|row| row.outstanding.principal.0).sum::<i128>();
     for row in loan.instalments.iter().filter(|row| row.due_on >= loan.as_of) {
@@ -234,12 +235,13 @@ fn owed(loan: &LoanResponse, events: &[LoanPageEvent]) -> Vec<(String, i128)> {
     points
 }
 
-/// A sum of an instalment.
+/// A function that selects one amount of an instalment.
 type InstalmentSum = fn(&InstalmentView) -> Minor;
 
 fn instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     let LoanWithCurrency { loan, ledger } = view;
-    // What is due, less the sums behind it, is outstanding. Rarer sums have a column where one of them is not nothing.
+    // The total due minus the columns after it equals the outstanding amount. Less common amounts get a
+    // column only if some row is non-zero.
     let all: [(TableColumn<'_>, bool, InstalmentSum); 11] = [
         (TableColumn::OptionalNumber(strings.principal), true, |row| row.due.principal),
         (TableColumn::OptionalNumber(strings.interest), true, |row| row.due.interest),
@@ -280,7 +282,7 @@ fn instalments(strings: &Staff, view: &LoanWithCurrency) -> Markup {
     table(&columns, &loan.instalments.iter().map(row).collect::<Vec<_>>())
 }
 
-/// An instalment that is settled was paid on its day, before it or after it.
+/// Returns the label for a settled instalment: paid on time, early or late.
 fn when_paid(strings: &Staff, row: &InstalmentView) -> &'static str {
     if row.paid_late.total().0 > 0 {
         strings.settled_late
@@ -311,7 +313,7 @@ fn timeline(
         let written_off = moved.amounts.get(index).copied().flatten();
         let amount = Some(event.paid()).filter(|paid| *paid > 0).or(written_off);
         let amount = amount.map(|minor| money(view.ledger, i128::try_from(minor).unwrap_or(i128::MAX)));
-        // Who names no id for a reversal gets the complement of the event's.
+        // A reversal without an explicit id gets the bitwise complement of the event's id.
         let is_reversed = exists(reverse_event(event.id).0) || exists(!event.id);
         let is_reversible = has_user_id(TransferId::new(event.id)) && event.name != "reversed";
         vec![
@@ -326,12 +328,12 @@ fn timeline(
     layout::list(&columns, &rows.collect::<Vec<_>>())
 }
 
-/// Which part of the loan it was.
+/// Returns the loan component that a posting affects.
 fn component_of(debit: AccountId, credit: AccountId) -> Option<&'static str> {
     show::component(debit).or(show::component(credit))
 }
 
-/// What each posting is for; where the borrower's account is on one side, that goes without saying.
+/// Renders the purpose of each posting. The borrower's account is implied and omitted if it is on one side.
 fn postings(ledger: u32, postings: &[Transfer]) -> Markup {
     html! {
         @for posting in postings {

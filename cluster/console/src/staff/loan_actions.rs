@@ -1,4 +1,4 @@
-//! What a loan officer or a clerk does to a loan: each form is an order of `fen exec`.
+//! The actions that a loan officer or teller can perform on a loan. Each form maps to a `fen exec` command.
 
 use super::forms::{self, FieldKind, PageResult, ActionError, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
 use super::loan::{LoanWithCurrency, load_loan};
@@ -21,7 +21,7 @@ use maud::{Markup, html};
 use serde_json::{Map, Value, json};
 use std::collections::BTreeMap;
 
-/// What can be done.
+/// The available actions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum LoanForm {
     Repay,
@@ -50,7 +50,7 @@ impl LoanForm {
         Self::Reverse,
     ];
 
-    /// In the address, and as `fen exec` calls it.
+    /// Returns the name used in the URL and by `fen exec`.
     const fn name(self) -> &'static str {
         match self {
             Self::Repay => "repay",
@@ -81,7 +81,7 @@ impl LoanForm {
         }
     }
 
-    /// Whether it is offered to somebody for a loan that stands so.
+    /// Returns whether the action is available to this user for a loan in its current state.
     fn is_offered(self, session: &Session, loan: &LoanResponse) -> bool {
         let (is_open, is_written_off) = (
             ["active", "charged_off"].contains(&loan.state.as_str()),
@@ -99,7 +99,7 @@ impl LoanForm {
     }
 }
 
-/// The forms that are offered for a loan.
+/// Renders the forms that are available for a loan.
 pub(super) fn forms(session: &Session, view: &LoanWithCurrency) -> Markup {
     let strings = &session.messages().staff;
     layout::content(&html! {
@@ -181,7 +181,7 @@ fn action(loan: &LoanResponse, kind: LoanForm) -> String {
     format!("/console/loans/{}/{}", id(super::lending::loan_id(loan)), kind.name())
 }
 
-/// Takes an event back.
+/// Renders the form that reverses an event.
 pub(super) fn reverse_form(session: &Session, loan: &LoanResponse, event: u128) -> Markup {
     if !session.may(Permission::Lend) {
         return html! {};
@@ -194,7 +194,7 @@ pub(super) fn reverse_form(session: &Session, loan: &LoanResponse, event: u128) 
     layout::confirmation(strings.reverse, &layout::form(session, &action(loan, LoanForm::Reverse), &fields))
 }
 
-/// The fields that any of the forms has.
+/// The fields of all forms.
 const FIELDS: [&str; 13] = [
     "owner",
     "how",
@@ -211,7 +211,7 @@ const FIELDS: [&str; 13] = [
     "event",
 ];
 
-/// An act as it was typed.
+/// A submitted loan action form.
 struct LoanActionRequest {
     kind: LoanForm,
     form: u128,
@@ -232,7 +232,7 @@ impl LoanActionRequest {
         Ok(forms::amount(self.text("amount"), "amount", ledger)?.to_string())
     }
 
-    /// The account that pays; the loan's own where none is named.
+    /// Returns the paying account, or `None` to use the loan's own account.
     fn payer(&self) -> Result<Option<u128>, FormError> {
         let text = self.text("from");
         let error = |_| FormError::of("from", MessageCatalog::current().staff.invalid_id);
@@ -249,7 +249,7 @@ impl LoanActionRequest {
         Ok(Repayment { id: self.form, loan: self.loan, sum, from: self.payer()?, on })
     }
 
-    /// Asks the books for it.
+    /// Submits the command to the ledger.
     fn submit(&self, connection: &dyn Connection, view: &LoanWithCurrency) -> Result<CommandOutcome, ActionError> {
         let (strings, ledger) = (&MessageCatalog::current().staff, view.ledger);
         let (op, fields) = match self.kind {
@@ -298,7 +298,7 @@ impl LoanActionRequest {
         Ok(execute(connection, &command.into())?)
     }
 
-    /// Does it, and says what it did.
+    /// Executes the action and returns a confirmation message.
     fn send(&self, connection: &dyn Connection) -> Result<String, ActionError> {
         let strings = &MessageCatalog::current().staff;
         let missing = || FormError::of("", fill(strings.no_loan, &[&id(self.loan)]));
@@ -328,7 +328,7 @@ impl LoanActionRequest {
     }
 }
 
-/// What a repayment went to.
+/// Describes how a repayment was allocated.
 fn repayment_message(before: &LoanWithCurrency, after: &LoanWithCurrency) -> String {
     let strings = &MessageCatalog::current().staff;
     let (old, new, ledger) = (&before.loan, &after.loan, after.ledger);
@@ -349,7 +349,7 @@ fn repayment_message(before: &LoanWithCurrency, after: &LoanWithCurrency) -> Str
     fill(strings.repaid, &[&sum, &new.id, &descriptions.join(", "), &money(ledger, new.payoff.0)])
 }
 
-/// Whether somebody repays more than is owed.
+/// Returns a warning if a repayment exceeds the amount owed.
 async fn overpayment_warnings(session: &Session, loan: u128, input: &str) -> Result<Vec<Markup>, Error> {
     let Some(view) = session.query(move |connection| load_loan(connection, loan)).await? else { return Ok(Vec::new()) };
     let owed = view.loan.payoff.0.unsigned_abs();
@@ -383,7 +383,7 @@ pub(super) async fn handle_action(Path((loan_param, name)): Path<(String, String
     match result? {
         Ok(message) => Ok(redirect_with_flash(session, &back, &message)),
         Err(mut error) => {
-            // The form calls the days of an instalment otherwise than the order does.
+            // The form's field names for the instalment dates differ from the command's.
             if action_kind == LoanForm::Reschedule && ["from", "to"].contains(&error.field.as_str()) {
                 error.field += "_day";
             }

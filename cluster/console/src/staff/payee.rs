@@ -1,4 +1,4 @@
-//! Whom somebody means to pay, and what of a payment is unusual enough to be asked about first.
+//! Resolves the intended payee of a payment, and detects unusual payments that need confirmation.
 
 use super::forms::FormError;
 use super::show;
@@ -14,10 +14,10 @@ use fen_terms::shown::currency;
 use fen_workflows::customer;
 use maud::{Markup, html};
 
-/// Customers of a name whose accounts are looked at.
+/// The maximum number of customers with a matching name whose accounts are considered.
 const NAME_MATCHES_MAX: usize = 20;
 
-/// The accounts of some customers that can be paid in a currency.
+/// Returns the customers' accounts that can receive a payment in a currency.
 fn payable(connection: &dyn Connection, customers: &[u64], ledger: u32) -> Result<Vec<Account>, ConnectionError> {
     let mut found = Vec::new();
     for number in customers {
@@ -29,7 +29,7 @@ fn payable(connection: &dyn Connection, customers: &[u64], ledger: u32) -> Resul
     Ok(found)
 }
 
-/// The account that the field `to` of a form names: by its number, its customer's number, or a name.
+/// Resolves the form field `to` to an account, by account number, customer number or name.
 pub(super) async fn resolve(posted: &PostedForm) -> Result<Result<u128, FormError>, Error> {
     let (session, entered) = (&posted.session, posted.text("to"));
     let ledger = posted.number("ledger").unwrap_or(0);
@@ -59,7 +59,8 @@ pub(super) async fn resolve(posted: &PostedForm) -> Result<Result<u128, FormErro
     })
 }
 
-/// What of a payment is unusual: a payee whom this account has never paid before. The bank's own accounts, and the customer's, are no strangers.
+/// Returns a warning if this account has never paid the payee before. The bank's own accounts and the same
+/// customer's accounts are exempt.
 pub(super) async fn warnings(session: &Session, from: u128, to: u128) -> Result<Vec<Markup>, Error> {
     let is_new = session.query(move |connection| {
         let Some(payee) = connection.account(AccountId::new(to))? else { return Ok(false) };
@@ -80,7 +81,7 @@ pub(super) async fn warnings(session: &Session, from: u128, to: u128) -> Result<
     Ok(if is_new.await? { vec![warning] } else { Vec::new() })
 }
 
-/// Keeps what a payment is for, where somebody said so.
+/// Stores the purpose of a payment, if one was entered.
 pub(super) async fn save_purpose(posted: &PostedForm, from: u128, payment: u128) -> Result<(), Error> {
     let text = posted.text("purpose").to_owned();
     if text.is_empty() {

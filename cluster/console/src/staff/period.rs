@@ -1,4 +1,4 @@
-//! Closes a month or a quarter: from then on no entry counts from a day in it.
+//! Closes a month or a quarter. Afterwards no entry can have a value date in that period.
 
 use super::forms::{self, FieldKind, PageResult, FormInput, FormError, run_action, check_outcome, rejected, confirmation_message};
 use crate::layout;
@@ -12,13 +12,13 @@ use fen_workflows::order::execute;
 use maud::{Markup, html};
 use serde_json::json;
 
-/// The last day of the month before a business date.
+/// Returns the last day of the month before a business date.
 fn last_month(today: Option<BusinessDate>) -> Option<Day> {
     let (year, month, _) = Day::from_number(today?.get())?.ymd();
     Day::from_ymd(year, month, 1)?.plus_days(-1)
 }
 
-/// Offers the month that is over.
+/// Renders the form, prefilled with the last completed month.
 pub(super) fn form(session: &Session, today: Option<BusinessDate>, input: FormInput<'_>) -> Markup {
     let strings = &session.messages().people;
     if !session.may(Permission::RunNodes) {

@@ -1,4 +1,5 @@
-//! The loan book: ageing, classes and provisions, vintages, as charts with their tables; of a product, or of all in a currency.
+//! The loan portfolio page: ageing, classes and provisions, and vintages, as charts with tables. It covers
+//! one product, or all products by currency.
 
 use super::forms::PageResult;
 use super::show::{self, PageQuery, query_param};
@@ -22,13 +23,13 @@ use futures_util::future::try_join;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 
-/// Loans that were paid out last, and are named.
+/// The number of recent disbursements that are listed.
 const RECENT_DISBURSEMENTS: u32 = 10;
 
-/// Months in the picture of vintages, at most.
+/// The maximum number of months in the vintage chart.
 const CHART_MONTHS_MAX: usize = 24;
 
-/// The loans of some products in one currency.
+/// The totals over a set of products in one currency.
 #[derive(Default)]
 struct CurrencyTotals {
     ledger: u32,
@@ -72,7 +73,7 @@ impl CurrencyTotals {
     }
 }
 
-/// Whether anybody ever had a loan of it, or may have one.
+/// Returns whether a product has any approved or drawn loans.
 fn is_used(product: &ProductPortfolio) -> bool {
     product.approved + product.drawn_loans > 0
 }
@@ -106,7 +107,7 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     Ok(layout::page(&session, strings.portfolio, &body).into_response())
 }
 
-/// How many loans are late, and for how long.
+/// Renders the number of overdue loans by days past due.
 pub(super) async fn late(session: &Session) -> Result<Markup, Error> {
     let strings = &session.messages().staff;
     let sum = session.sum("portfolio", Freshness::UntilChanged, |by_currency| by_currency.portfolio()).await?;
@@ -144,7 +145,7 @@ pub(super) async fn late(session: &Session) -> Result<Markup, Error> {
     }))
 }
 
-/// The loan book: of one product, or of all.
+/// Renders the portfolio of one product or of all products.
 fn render_portfolio(strings: &Staff, portfolio: &Portfolio, selected: Option<u128>) -> Markup {
     let mut by_currency: BTreeMap<u32, CurrencyTotals> = BTreeMap::new();
     let is_selected = |product: &&ProductPortfolio| selected.is_none_or(|selected| product.product_id == selected);
@@ -210,7 +211,7 @@ fn render_totals(strings: &Staff, totals: &CurrencyTotals) -> Markup {
     }
 }
 
-/// Loans by age or class: the principal and what is provided for it as bars, all else in the table.
+/// Renders loans by age or class: principal and provisions as bars, and the remaining values in a table.
 fn slices(
     strings: &Staff,
     ledger: u32,
@@ -250,7 +251,7 @@ fn slices(
     }
 }
 
-/// Loans by the month of their first draw: how much of what was drawn is late by now.
+/// Renders loans by the month of their first draw, with the share of the drawn amount that is now overdue.
 fn vintages(strings: &Staff, totals: &CurrencyTotals) -> Markup {
     if totals.vintages.is_empty() {
         return html! {};
@@ -260,7 +261,7 @@ fn vintages(strings: &Staff, totals: &CurrencyTotals) -> Markup {
     let skipped = totals.vintages.len().saturating_sub(CHART_MONTHS_MAX);
     let latest: Vec<_> = totals.vintages.iter().skip(skipped).collect();
     let labels: Vec<String> = latest.iter().map(|((year, month), _)| format!("{year}-{month:02}")).collect();
-    // In hundredths of a per cent, so that a few late loans are seen.
+    // In hundredths of a percent, so that even a few overdue loans are visible.
     let share =
         |part: Money, vintage: &Vintage| (part.get() * 10_000).checked_div(vintage.drawn.get()).unwrap_or(0);
     let series = |name: &str, of: fn(&Vintage) -> Money| Series {

@@ -1,4 +1,4 @@
-//! Loan products with their terms, and a calculator of schedules.
+//! Loan product pages and the schedule calculator.
 
 use super::forms::PageResult;
 use super::show::{self, PageQuery, path_id, query_param};
@@ -22,21 +22,22 @@ use maud::{Markup, html};
 use serde_json::{Map, Value, json};
 use std::time::Duration;
 
-/// How long the list of choices is taken from memory: to list products, the books look at every loan.
+/// How long the product list is cached. Listing products makes the ledger scan every loan.
 const CACHE_TTL: Duration = Duration::from_mins(5);
 
-/// Products that are asked for at once.
+/// The number of products fetched per query.
 const LOOKUP_BATCH: usize = 256;
 
-/// A product, as it stands in a list of choices.
+/// A product as an entry in a selection list.
 #[derive(Clone, Debug)]
 pub(super) struct Product {
     pub(super) id: String,
-    /// Its terms in a line.
+    /// A one-line summary of its terms.
     pub(super) terms: String,
 }
 
-/// The products that a loan can be of, as far as they are at hand: no page waits for them, and the next one has them.
+/// Returns the cached products that are open for lending. No page waits for the lookup, and the next page
+/// load has its result.
 pub(super) async fn cached(session: &Session) -> Vec<Product> {
     let Ok(CachedSum { value_with_age: Some((found, _)), .. }) =
         session.sum("products", Freshness::For(CACHE_TTL), all).await
@@ -47,7 +48,7 @@ pub(super) async fn cached(session: &Session) -> Vec<Product> {
     open.map(|product| summary(&session.messages().staff, product)).collect()
 }
 
-/// All products, as `lookup_products` writes them.
+/// Fetches all products in the format of `lookup_products`.
 fn all(connection: &dyn Connection) -> Result<Vec<Value>, ConnectionError> {
     let ids: Vec<u128> = connection.portfolio()?.products.iter().map(|product| product.product_id).collect();
     let mut found = Vec::new();
@@ -74,7 +75,7 @@ fn ledger(product: &Value) -> u32 {
     product["ledger"].as_u64().and_then(|ledger| u32::try_from(ledger).ok()).unwrap_or(0)
 }
 
-/// `3 to 36`, or the one end that there is.
+/// Formats a range such as `3 to 36`, or its only bound.
 fn range(strings: &Staff, [low, high]: [String; 2]) -> String {
     match (low.is_empty(), high.is_empty()) {
         (true, true) => String::new(),
@@ -195,7 +196,7 @@ pub(super) async fn page(session: Session, Path(product_param): Path<String>) ->
     Ok(layout::page(&session, &format!("{} {product_param}", strings.product), &body).into_response())
 }
 
-/// A term's value; those that are money in major units.
+/// Formats a term's value, with money in major units.
 fn format_term(ledger: u32, name: &str, value: &Value) -> String {
     const MONEY: [&str; 7] = [
         "amount_min",
@@ -227,7 +228,7 @@ fn format_term(ledger: u32, name: &str, value: &Value) -> String {
     }
 }
 
-/// What the calculator begins with; a product states its own.
+/// The calculator's default values. A product overrides them with its own terms.
 const DEFAULTS: [(&str, &str); 13] = [
     ("principal", "10000.00"),
     ("currency", "CNY"),
@@ -244,7 +245,7 @@ const DEFAULTS: [(&str, &str); 13] = [
     ("first_due_on", ""),
 ];
 
-/// The fields of the calculator: what was typed, else what the product states, else what is usual.
+/// Returns the calculator's field values: the user's input, else the product's terms, else the defaults.
 fn field_values(query: &PageQuery, product: Option<&Value>, today: &str) -> Vec<(&'static str, String)> {
     let specified = |name: &str| -> Option<String> {
         let product = product?;
@@ -282,7 +283,7 @@ fn field_values(query: &PageQuery, product: Option<&Value>, today: &str) -> Vec<
     DEFAULTS.into_iter().map(value_of).collect()
 }
 
-/// Terms as `fen schedule` takes them.
+/// Builds the terms in the format that `fen schedule` accepts.
 fn as_terms(fields: &[(&'static str, String)], product: Option<&Value>) -> Result<(Terms, Currency), FieldError> {
     let text =
         |name: &str| fields.iter().find(|(field_name, _)| *field_name == name).map_or("", |(_, text)| text.as_str());

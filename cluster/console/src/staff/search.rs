@@ -1,4 +1,5 @@
-//! Finds customers, accounts, loans, transfers, references and payment files, by one box; and payments by what their payers wrote.
+//! A single search box for customers, accounts, loans, transfers, references and payment files. It also finds
+//! payments by their remittance text.
 
 use super::details;
 use super::forms::PageResult;
@@ -22,19 +23,19 @@ use fen_workflows::files::{PaymentFiles, on_one_line};
 use maud::{Markup, html};
 use std::cmp::Reverse;
 
-/// Customers that are shown.
+/// The maximum number of customers displayed.
 const CUSTOMERS_MAX: usize = 50;
 
-/// References that are shown.
+/// The maximum number of references displayed.
 const REFERENCES_MAX: u32 = 50;
 
-/// What was found.
+/// The results of a search.
 #[derive(Default)]
 struct SearchResults {
     accounts: Vec<Account>,
     loan: Option<u128>,
     transfer: Option<Transfer>,
-    /// Transfers that bear it as their reference.
+    /// The transfers whose reference matches the query.
     references: Vec<Transfer>,
     files: Vec<BatchEntry>,
 }
@@ -61,13 +62,13 @@ fn find(connection: &dyn Connection, text: &str, may_see_files: bool) -> Result<
         ..TransferSearch::default()
     };
     found.references = connection.find_transfers(search, Period::All, None)?.0.transfers;
-    // What the loan itself posted is on its page.
+    // A loan's own postings are shown on the loan page.
     found.references.retain(|transfer| fen_ledger::loan_posting(transfer).is_none());
     Ok(found)
 }
 
 impl SearchResults {
-    /// The page of the one thing that was found.
+    /// Returns the URL of the result if there is exactly one.
     fn single_result_url(&self) -> Option<String> {
         let customer = self.accounts.first().map(|account| customer::of(account.id.get()));
         let urls = [
@@ -114,7 +115,7 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     if let Some(only) = found.single_result_url().filter(|_| customers.is_empty()) {
         return Ok(Redirect::to(&only).into_response());
     }
-    // What payers wrote is found by their files.
+    // Remittance texts are searched in their payment files.
     let text_matches = if found.is_empty() && customers.is_empty() && may_see_files {
         by_text(&session, &text, cursor).await?
     } else {
@@ -139,7 +140,7 @@ pub(super) async fn page(session: Session, query: PageQuery) -> PageResult {
     Ok(layout::page(&session, &crate::i18n::fill(strings.results_for, &[&text]), &body).into_response())
 }
 
-/// Customers with these words in their names, or with this number. A customer file that gives no answer finds nobody.
+/// Finds customers by words in their name or by number. Returns none if the customer file does not respond.
 async fn by_name(session: &Session, text: &str) -> Vec<FoundCustomer> {
     let text = text.to_owned();
     let found = session.query_customers(move |file| file.find(&text, CUSTOMERS_MAX)).await;
@@ -161,14 +162,14 @@ fn customers_table(session: &Session, customers: &[FoundCustomer]) -> Markup {
     list(&columns, &customers.iter().map(row).collect::<Vec<_>>())
 }
 
-/// Payments with what their payers wrote.
+/// Matching payments with their remittance texts.
 #[derive(Default)]
 struct TextMatches {
     payments: Vec<(Transfer, String)>,
     next: Option<SearchCursor>,
 }
 
-/// Payments of files in whose texts all these words stand, the latest file first.
+/// Finds file payments whose texts contain all the given words, newest file first.
 async fn by_text(session: &Session, text: &str, from: Option<SearchCursor>) -> Result<TextMatches, Error> {
     let (Some(terms), Some(directory)) = (SearchTerms::parse(text), session.host.files_directory()) else {
         return Ok(TextMatches::default());
@@ -179,7 +180,7 @@ async fn by_text(session: &Session, text: &str, from: Option<SearchCursor>) -> R
         let keys: Vec<u128> = files.iter().map(|entry| entry.file.key).collect();
         let found = PaymentFiles::new(connection, directory).remittance_store().search(&terms, &keys, from);
         let ids = found.payments.iter().map(|(id, _)| TransferId::new(*id)).collect();
-        // What was refused is in no book.
+        // Rejected items are not in the ledger.
         let posted = connection.transfers(ids)?.into_iter().zip(&found.payments);
         let payments = posted.filter_map(|(transfer, (_, remittance))| Some((transfer?, remittance_line(remittance))));
         Ok(TextMatches { payments: payments.collect(), next: found.next })
@@ -215,7 +216,7 @@ fn texts(session: &Session, payments: &[(Transfer, String)]) -> Markup {
     list(&columns, &payments.iter().map(row).collect::<Vec<_>>())
 }
 
-/// The page of customers before anybody is searched for.
+/// Renders the customers page before any search.
 pub(super) async fn start(session: &Session) -> Markup {
     let strings = &session.messages().staff;
     let opening = super::customer::open_form(session, None, super::forms::FormInput::default()).await;
@@ -255,7 +256,7 @@ fn account_row(account: &Account) -> Vec<Markup> {
     ]
 }
 
-/// Transfers as a table.
+/// Renders transfers as a table.
 pub(super) fn transfers(session: &Session, transfers: &[Transfer]) -> Markup {
     let strings = &session.messages().staff;
     let columns = [

@@ -1,4 +1,4 @@
-//! How accounts, transfers, loans and days are shown: as links to their pages.
+//! Renders accounts, transfers, loans and dates, with links to their pages.
 
 use super::account::format_timestamp;
 use crate::error::Error;
@@ -19,27 +19,27 @@ use fen_workflows::loan::LoanResponse;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 
-/// Accounts of one customer that have short names.
+/// The highest account suffix that gets a short name.
 const SHORT_SUFFIX_MAX: u128 = 999_999;
 
-/// Who has the accounts whose ids begin with ones alone.
+/// The holder name for accounts whose ids have all ones in the upper half.
 const BANK: &str = "bank";
 
-/// What stands behind the `?` of an address.
+/// The query string of a URL.
 pub(super) type PageQuery = Query<BTreeMap<String, String>>;
 
-/// A part of it, without the blanks around it; empty where there is none.
+/// Returns a trimmed query parameter, or an empty string if it is absent.
 pub(super) fn query_param<'a>(query: &'a PageQuery, name: &str) -> &'a str {
     query.get(name).map_or("", |value| value.trim())
 }
 
-/// An id in an address.
+/// Parses an id in a URL path.
 pub(super) fn path_id(text: &str) -> Result<u128, Error> {
     parse_id(text).map_err(|_| Error::not_found(fill(MessageCatalog::current().staff.malformed_id, &[&text])))
 }
 
-/// An account as people say it: the customer's number and the account's own, `1003/1`, where its id is made of them; `bank/1` for the
-/// bank's own.
+/// Returns the display name of an account: the customer number and the account suffix, such as `1003/1`, if
+/// its id consists of them, or `bank/1` for the bank's own accounts.
 pub(super) fn name(account: u128) -> String {
     let (customer, suffix) = (account >> 64, account & u128::from(u64::MAX));
     if customer == u128::from(u64::MAX) {
@@ -48,7 +48,7 @@ pub(super) fn name(account: u128) -> String {
     if customer > 0 && (1..=SHORT_SUFFIX_MAX).contains(&suffix) { format!("{customer}/{suffix}") } else { id(account) }
 }
 
-/// Reads an id, also as [`name`] writes it.
+/// Parses an id, including the form that [`name`] writes.
 pub(super) fn read(text: &str) -> Result<u128, String> {
     let bank = text.split_once('/').filter(|(name, _)| *name == BANK);
     if let Some(suffix) = bank.and_then(|(_, suffix)| suffix.parse::<u64>().ok()) {
@@ -65,7 +65,7 @@ pub(super) fn link(to: &str, label: &str) -> Markup {
     html! { a href=(to) { (label) } }
 }
 
-/// An account with its holder's name, or what a control account is for.
+/// Renders an account with its holder's name, or the role of a control account.
 pub(super) fn account(account: AccountId) -> Markup {
     let holder = customer::of(account.get());
     let is_customer_account = fen_ledger::control_role(account).or(fen_ledger::deposit_role(account)).is_none();
@@ -75,7 +75,8 @@ pub(super) fn account(account: AccountId) -> Markup {
     }
 }
 
-/// Whose an account is and what it has, for pages on which something was refused or is asked; nothing where it cannot be told.
+/// Renders an account's holder and balance, for rejection and confirmation pages. Empty if the account cannot
+/// be read.
 pub(super) async fn account_summary(session: &Session, number: u128) -> Markup {
     let found = session.query(move |connection| connection.account(AccountId::new(number))).await.ok().flatten();
     html! { @if let Some(found) = found {
@@ -83,7 +84,8 @@ pub(super) async fn account_summary(session: &Session, number: u128) -> Markup {
     } }
 }
 
-/// A sentence of the cluster's own, such as `payment of 5.00 CNY from account 1001 to account 1002`, with the names of whom it is about.
+/// Renders a message from the cluster, such as `payment of 5.00 CNY from account 1001 to account 1002`,
+/// adding the names of the customers that it mentions.
 pub(super) fn with_names(message: &str) -> Markup {
     let tokens: Vec<&str> = message.split(' ').collect();
     let customer_at = |index: usize| {
@@ -100,7 +102,7 @@ pub(super) fn with_names(message: &str) -> Markup {
     }
 }
 
-/// The same where it goes without saying who has it.
+/// Renders an account without its holder's name, for contexts in which the holder is obvious.
 pub(super) fn account_link(account: AccountId) -> Markup {
     match fen_ledger::control_role(account).or(fen_ledger::deposit_role(account)) {
         Some(role) => html! { (display_term(role)) },
@@ -108,7 +110,7 @@ pub(super) fn account_link(account: AccountId) -> Markup {
     }
 }
 
-/// A customer with his name.
+/// Renders a customer with their name.
 pub(super) fn customer(number: u64) -> Markup {
     html! { (link(&format!("/console/customers/{number}"), &number.to_string())) (name_of(number)) }
 }
@@ -117,13 +119,13 @@ pub(super) fn loan(loan: u128) -> Markup {
     link(&format!("/console/loans/{}", id(loan)), &id(loan))
 }
 
-/// A transfer; nothing for the bank's own, whose ids mean nothing to people.
+/// Renders a link to a transfer. Empty for the bank's internal transfers, whose ids mean nothing to users.
 pub(super) fn transfer(transfer: &Transfer) -> Markup {
     let name = id(transfer.id.get());
-    // Nobody reads a long one.
+    // Long ids are not useful to display.
     let strings = &MessageCatalog::current().staff;
     let short = if name.len() > 20 { strings.details } else { &name };
-    // On a page with many, a screen reader tells them apart.
+    // The label lets a screen reader distinguish the links on a page with many transfers.
     let sum = money(transfer.ledger.get(), transfer.amount.get());
     let label = format!("{short}: {} {sum}, {}", strings.payment, format_timestamp(transfer.timestamp.get()));
     html! {
@@ -137,12 +139,12 @@ pub(super) fn date(date: BusinessDate) -> String {
     Day::from_number(date.get()).map_or_else(String::new, |day| day.to_string())
 }
 
-/// A day in a column: it is not broken where a screen is narrow.
+/// Renders a date in a table column, without line breaks on narrow screens.
 pub(super) fn day(day: impl std::fmt::Display) -> Markup {
     html! { span.day { (day) } }
 }
 
-/// Whom a payment is with: a loan's is with the bank.
+/// Renders a payment's counterparty. For a loan payment this is the bank.
 pub(super) fn party(party: AccountId) -> Markup {
     if fen_ledger::control_role(party).is_some() {
         return html! { (MessageCatalog::current().staff.banks_loans) };
@@ -150,7 +152,8 @@ pub(super) fn party(party: AccountId) -> Markup {
     account(party)
 }
 
-/// What goes through all accounts or loans: where newer figures are to come, the page says so, and takes them in by itself.
+/// Renders an aggregate over all accounts or loans. While newer values are being computed, the page shows a
+/// notice and refreshes automatically.
 pub(super) fn cached_aggregate<T>(id: &str, sum: &CachedSum<T>, render: impl FnOnce(&T) -> Markup) -> Markup {
     let strings = &MessageCatalog::current().staff;
     let seconds = sum.value_with_age.as_ref().map_or(0, |(_, age)| age.as_secs());
@@ -169,12 +172,12 @@ pub(super) fn cached_aggregate<T>(id: &str, sum: &CachedSum<T>, render: impl FnO
     }
 }
 
-/// A name of the books' own as people read it: `special_mention` as `special mention` or `关注`.
+/// Translates a ledger term for display: `special_mention` becomes `special mention` or `关注`.
 pub(super) fn display_term(name: &str) -> String {
     term(Language::from_tag(MessageCatalog::current().language).unwrap_or_default(), name)
 }
 
-/// `12 % a year; annualised cost 12.68 %`; nothing where the loan does not tell its rate.
+/// Formats a loan's price, such as `12 % a year; annualised cost 12.68 %`. Empty if the loan has no rate.
 pub(super) fn price(loan: &LoanResponse) -> String {
     let strings = &MessageCatalog::current().staff;
     let (Some(rate), Some(per)) = (&loan.rate, &loan.rate_per) else { return String::new() };
@@ -188,7 +191,8 @@ pub(super) fn price(loan: &LoanResponse) -> String {
     fill(strings.rate_for, &[rate, &per]) + &cost.unwrap_or_default()
 }
 
-/// What a transfer is, in a word or two; of a loan's, which loan, and which part of it was paid.
+/// Renders a short description of a transfer. For a loan posting, it includes the loan and the component that
+/// was paid.
 pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
     let (flags, strings) = (transfer.flags, &MessageCatalog::current().staff);
     let reservation =
@@ -214,7 +218,8 @@ pub(super) fn describe_transfer(transfer: &Transfer) -> Markup {
     }
 }
 
-/// Who asked for something, as history tells it; `None` is of a time that did not record it.
+/// Returns the display name of a requester recorded in history. `None` means that requesters were not
+/// recorded at the time.
 pub(super) fn requester_name(name: Option<&str>) -> &str {
     let strings = &MessageCatalog::current().staff;
     match name {
@@ -225,7 +230,7 @@ pub(super) fn requester_name(name: Option<&str>) -> &str {
     }
 }
 
-/// Which part of a loan a payment over a control account is.
+/// Returns the loan component that a control account represents.
 pub(super) fn component(account: AccountId) -> Option<&'static str> {
     let strings = &MessageCatalog::current().staff;
     Some(match fen_ledger::control_role(account)? {

@@ -1,4 +1,4 @@
-//! Standing instructions of an account: what is paid again and again, until it is cancelled.
+//! Standing instructions of an account: recurring payments that run until they are cancelled.
 
 use super::forms::{self, FieldKind, PageResult, FormInput, FormError, rejected};
 use super::files::{self, acting_user, user_field, with_payment_files};
@@ -22,7 +22,7 @@ use fen_workflows::order::short_number;
 use maud::{Markup, html};
 use serde_json::json;
 
-/// How often: the name in the form, and the period.
+/// Payment frequencies: the form value and the corresponding period.
 const FREQUENCIES: [(&str, PeriodUnit, u16); 4] = [
     ("month", PeriodUnit::Month, 1),
     ("week", PeriodUnit::Week, 1),
@@ -39,12 +39,12 @@ fn frequency_label(labels: &People, name: &str) -> &'static str {
     }
 }
 
-/// Whether somebody may give instructions here.
+/// Returns whether the user may create standing instructions in this console.
 pub(super) fn may_create(session: &Session) -> bool {
     session.may(Permission::SubmitFiles) && session.host.files_directory().is_some()
 }
 
-/// Those of an account that have not ended; none where they cannot be told.
+/// Returns the active standing instructions of an account, or none if they cannot be read.
 pub(super) async fn active_instructions(session: &Session, account: AccountId) -> Vec<Instruction> {
     if !session.may(Permission::ReadFiles) {
         return Vec::new();
@@ -104,7 +104,7 @@ pub(super) fn form(session: &Session, account: &str, ledger: u32, input: FormInp
     layout::form(session, &format!("/console/accounts/{account}/standing"), &fields)
 }
 
-/// The instruction as an item of a payment file, and how often it is done.
+/// Builds the instruction as a payment file item, together with its recurrence.
 fn item(posted: &PostedForm, from: u128, to: u128) -> Result<(String, Recurrence), FormError> {
     let ledger: u32 = posted.number("ledger").unwrap_or(0);
     let amount = forms::amount(posted.text("amount"), "amount", ledger)?;
@@ -147,7 +147,7 @@ pub(super) async fn create(Path(account): Path<String>, posted: PostedForm) -> P
             FilesError::Store(fen_payments::file_store::FileStoreError::Io(uploads.path(name), error))
         })?;
         let result = bank.create_standing(&path, &import_rules, &recurring);
-        // What is left is removed later.
+        // If removal fails, the upload is cleaned up later.
         drop(uploads.remove(name));
         result
     });

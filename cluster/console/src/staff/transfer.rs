@@ -1,4 +1,4 @@
-//! Payments between accounts and reservations: made, paid, released, taken back.
+//! Payments between accounts, and reservations: create, post, release and reverse.
 
 use super::account::{format_timestamp, pay_form, reserve_form};
 use super::cash;
@@ -23,17 +23,17 @@ use fen_workflows::payment::{self, PaymentOrder};
 use maud::{Markup, html};
 use std::time::Instant;
 
-/// The bank's number for payments that a clerk makes by hand.
+/// The transfer code for payments that a teller enters manually.
 const MANUAL_PAYMENT_CODE: u16 = 1;
 
-/// A payment as it was typed.
+/// A payment as entered in the form.
 struct PaymentInput {
     id: u128,
     from: u128,
     to: u128,
     amount: String,
     reference: u128,
-    /// For a reservation: how long, in seconds; 0 until it is paid or released.
+    /// For a reservation, the timeout in seconds; 0 means until it is posted or released.
     reservation_timeout: Option<u64>,
 }
 
@@ -71,7 +71,8 @@ impl PaymentInput {
     }
 }
 
-/// What of a form of an account is wrong before anybody is asked, or what became of it.
+/// Submits the payment from an account form. Returns its outcome, or the validation error that prevented
+/// submission.
 async fn send(
     posted: &PostedForm,
     payment_input: Result<PaymentInput, FormError>,
@@ -113,7 +114,7 @@ pub(super) async fn pay(Path(from): Path<String>, posted: PostedForm) -> PageRes
     .await
 }
 
-/// Cash that a customer brings or takes.
+/// Handles a cash deposit or withdrawal.
 pub(super) async fn cash(Path(account): Path<String>, posted: PostedForm) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff);
     let (account_id, direction) = (path_id(&account)?, posted.text("way"));
@@ -172,7 +173,7 @@ pub(super) async fn page(session: Session, Path(raw_id): Path<String>) -> PageRe
     let number = path_id(&raw_id)?;
     let found = session.query(move |connection| {
         let found = connection.transfer(TransferId::new(number))?;
-        // Whether it was taken back, or a reservation is still open.
+        // Check whether the transfer was reversed, or whether a reservation is still open.
         let reversal = connection.transfers(payment::reversal_ids(number))?.into_iter().flatten().next();
         let position = match &found {
             Some(transfer) if transfer.flags.contains(TransferFlags::PENDING) => {
@@ -206,7 +207,8 @@ pub(super) async fn page(session: Session, Path(raw_id): Path<String>) -> PageRe
     Ok(layout::page(&session, title, &body).into_response())
 }
 
-/// Who asked for a payment. History may have to be read far back for it: the page does not wait.
+/// Renders the user who requested a payment. The lookup may scan far back in history, so the page does not
+/// wait for it.
 async fn requester(session: &Session, number: u128, started_at: Instant) -> Markup {
     let lookup = session.slow_lookup((format!("asked for {number}"), started_at), move |connection| {
         Ok(connection.asked_by(vec![TransferId::new(number)])?.pop().flatten())
@@ -241,7 +243,7 @@ async fn details(session: &Session, transfer: &Transfer) -> Markup {
     }
 }
 
-/// Takes a payment back; what is a loan's event is taken back on the loan's page.
+/// Renders the form that reverses a payment. Loan events are reversed on the loan's page instead.
 fn reverse_form(session: &Session, transfer: &Transfer) -> Markup {
     let labels = &session.messages().staff;
     let is_plain = fen_ledger::loan_posting(transfer).is_none()
@@ -254,7 +256,7 @@ fn reverse_form(session: &Session, transfer: &Transfer) -> Markup {
     layout::confirmation(labels.reverse, &form)
 }
 
-/// Pays or releases a reservation.
+/// Renders the forms that post or release a reservation.
 pub(super) fn reservation_forms(session: &Session, reservation: &str) -> Markup {
     let labels = &session.messages().staff;
     if !session.may(Permission::Pay) {
@@ -331,7 +333,7 @@ pub(super) async fn reverse(Path(raw_id): Path<String>, posted: PostedForm) -> P
     respond_with_result(&posted, &raw_id, result.await?)
 }
 
-/// Goes to what was done, or says why it was not.
+/// Redirects to the resulting transfer, or shows why the operation failed.
 #[allow(clippy::unnecessary_wraps, reason = "it answers as every handler of a form does")]
 fn respond_with_result(posted: &PostedForm, raw_id: &str, result: Result<(u128, String), FormError>) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff);

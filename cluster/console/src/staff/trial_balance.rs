@@ -1,4 +1,4 @@
-//! The trial balance as of any day; each figure leads to its accounts, and each account to its entries.
+//! The trial balance as of any day. Each amount links to its accounts, and each account to its entries.
 
 use super::forms::{FieldKind, PageResult, FormInput};
 use super::show::{self, PageQuery, query_param};
@@ -21,13 +21,13 @@ use fen_terms::shown::{count, currency, unsigned_money};
 use fen_workflows::formatting::{id, total};
 use maud::{Markup, html};
 
-/// Accounts on a page: each has its balance looked up.
+/// Accounts per page. Each one requires a balance lookup.
 const ACCOUNTS_PER_PAGE: u32 = 50;
 
-/// Balances of days past that are looked up at once.
+/// The number of historical balances that are fetched concurrently.
 const CONCURRENT_LOOKUPS: usize = 10;
 
-/// The day that is asked for; none for now.
+/// Returns the requested date, or `None` for current balances.
 fn day(requested: &PageQuery) -> Result<Option<BusinessDate>, Error> {
     match query_param(requested, "as_of") {
         "" => Ok(None),
@@ -61,7 +61,7 @@ pub(super) async fn page(session: Session, requested: PageQuery) -> PageResult {
     Ok(layout::page(&session, labels.trial_balance, &body).into_response())
 }
 
-/// What accounts of a deposit product's own are for.
+/// Returns the role of a deposit product's internal accounts, if the line has one.
 fn deposit_role(line: &TrialBalanceLine) -> Option<DepositRole> {
     DepositRole::ALL.into_iter().find(|role| role.code() == line.code)
 }
@@ -118,7 +118,7 @@ fn all(labels: &Staff, lines: &[TrialBalanceLine], as_of: &str) -> Markup {
     }
 }
 
-/// Accounts of one kind, with what each had.
+/// Accounts of one kind, with the balances of each on the requested date.
 type AccountsWithBalances = (Vec<(Account, Option<Balances>)>, Option<String>);
 
 fn accounts(
@@ -152,7 +152,7 @@ fn accounts(
     Ok((map_concurrently(&found, &historical_balances)?, next))
 }
 
-/// An answer for each, several asked for at once: each is a way to a shard and back.
+/// Runs a query for each item, several concurrently, because each is a round trip to a shard.
 fn map_concurrently<T: Sync, A: Send>(
     items: &[T],
     query: &(dyn Fn(&T) -> Result<A, ConnectionError> + Sync),
@@ -166,7 +166,7 @@ fn map_concurrently<T: Sync, A: Send>(
     })
 }
 
-/// The accounts behind a line.
+/// Renders the accounts that make up one line.
 pub(super) async fn line(
     session: Session,
     Path((ledger, code)): Path<(u32, u16)>,

@@ -1,6 +1,7 @@
-//! The directory of a standby site takes over what that of another site has done: see `directory/site.rs`.
+//! Replays the primary site's directory changes in a standby's directory. See `directory/site.rs`.
 //!
-//! **Invariant.** What is followed is changed by the same rules as there, so that it is the same; each entry counts once. Nodes and members are not.
+//! **Invariant.** Replicated state is changed by the same rules as on the primary, so both are identical, and
+//! each entry is applied once. Nodes and replicas are not replicated.
 
 use super::{DirectoryMachine, newer_release_error};
 use crate::directory::DirectoryChange;
@@ -10,7 +11,7 @@ use fen_raft::{EntryBatch, MachineResponse};
 use std::io;
 
 impl DirectoryMachine {
-    /// Makes a change that is followed, if it is one.
+    /// Applies the change if it carries entries replicated from the primary site.
     pub(super) fn follow(&mut self, change: &DirectoryChange) -> io::Result<Option<MachineResponse>> {
         let DirectoryChange::Site(site) = change else { return Ok(None) };
         let SiteChange::Followed { after, places, reached, entries } = &**site else { return Ok(None) };
@@ -28,7 +29,7 @@ impl DirectoryMachine {
             }
             let change = DirectoryChange::decode(&entry_batch.body).map_err(newer_release_error)?;
             if change.is_followed() && !change.adds_shard() {
-                // What was refused there is refused here.
+                // A change that the primary rejected is rejected here too.
                 let _rejected = self.change(change);
             }
         }

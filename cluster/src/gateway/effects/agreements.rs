@@ -1,4 +1,5 @@
-//! What changes of what is agreed on accounts: spending rules, money that is held, dormant accounts, closed periods, receivables.
+//! Effects of changes to account agreements: spending rules, holds, dormant accounts, closed periods and
+//! receivables.
 
 use super::{VisibleState, format_amount, account_label};
 use fen_access::request::ProposalEffect;
@@ -17,7 +18,7 @@ fn signed(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap_or(i128::MAX)
 }
 
-/// What a rule lets an account pay.
+/// Describes the payments that a spending rule allows.
 fn describe_rule(rule: &Value, ledger: u32) -> String {
     let sums = [("payment_max", "a payment"), ("day_max", "a day"), ("total_max", "in all")];
     let sum = |(name, label): (&str, &str)| {
@@ -34,7 +35,7 @@ fn describe_rule(rule: &Value, ledger: u32) -> String {
     if parts.is_empty() { "a rule".to_owned() } else { parts.join(", ") }
 }
 
-/// A rule that is to be set, as the books tell one that is.
+/// Converts a new rule to the JSON form in which the ledger reports existing ones.
 fn rule_to_json(rule: &SpendingRule) -> Value {
     json!({
         "payees": rule.payees.iter().map(ToString::to_string).collect::<Vec<_>>(),
@@ -47,7 +48,7 @@ fn rule_to_json(rule: &SpendingRule) -> Value {
     })
 }
 
-/// What happens to an account's money at the end of each day.
+/// Describes how an account is swept at the end of each day.
 fn describe_sweep(sweep: &Sweep, ledger: u32) -> String {
     let (sum, other) = (|max| format_amount(ledger, signed(max)), account_label(sweep.to.get()));
     let above = sweep.ceiling.map(|max| format!("what is above {} goes to {other}", sum(max)));
@@ -56,13 +57,13 @@ fn describe_sweep(sweep: &Sweep, ledger: u32) -> String {
 }
 
 impl VisibleState {
-    /// The rule that an account has.
+    /// Describes an account's current spending rule.
     fn describe_current_rule(&self, account: u128, ledger: u32) -> String {
         let rule = self.rules.get(&account).filter(|rule| !rule["spent"].is_null());
         rule.map_or_else(|| "none".to_owned(), |rule| describe_rule(rule, ledger))
     }
 
-    /// What one order changes.
+    /// Returns the effects of one agreement operation.
     pub(super) fn agreement_effects(&self, order: &AgreementOrder) -> Vec<ProposalEffect> {
         let account = order.account_id.get();
         let (name, ledger) = (account_label(account), self.ledger(account));
@@ -114,7 +115,7 @@ impl VisibleState {
         }
     }
 
-    /// What of an account is held under a reference.
+    /// Describes the amount held on an account under a reference.
     fn describe_hold(&self, account: u128, reference: u128, ledger: u32) -> String {
         let holds = self.rules.get(&account).and_then(|rule| rule["holds"].as_array());
         let expected = reference.to_string();
@@ -149,7 +150,7 @@ impl VisibleState {
         }
     }
 
-    /// What both hold of a receivable.
+    /// Returns the effects of an assignment on both parties' holdings of a receivable.
     fn assignment_effects(&self, id: u128, assignment: &Passing) -> Vec<ProposalEffect> {
         let receivable = self.receivables.get(&id);
         let ledger = receivable.and_then(|document| u32::try_from(document["ledger"].as_u64()?).ok());

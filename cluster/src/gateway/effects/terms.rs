@@ -1,4 +1,4 @@
-//! What changes of a product, term by term, and of who may do what.
+//! Effects of changes to a product, term by term, and to grants.
 
 use super::format_amount;
 use crate::directory::Directory;
@@ -13,12 +13,12 @@ use fen_json::reply::JsonResponse as _;
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Terms that are amounts of money.
+/// The terms that are monetary amounts.
 const MONETARY_TERMS: [&str; 3] = ["amount_min", "amount_max", "exposure"];
-/// What is no term.
+/// Fields that are metadata rather than terms.
 const METADATA_FIELDS: [&str; 5] = ["id", "ledger", "product_version", "defaults", "left_to_loans"];
 
-/// A term's value for people.
+/// Formats a term's value for display.
 fn format_term(name: &str, value: Option<&Value>, ledger: u32) -> String {
     match value {
         None | Some(Value::Null) => "not stated".to_owned(),
@@ -39,7 +39,8 @@ fn terms_of(view: &ProductResponse) -> BTreeMap<String, Value> {
 }
 
 impl Gateway {
-    /// Of a version of a product, the terms that are others than those in force; of a new product all that it states.
+    /// Returns the terms of a product version that differ from the current version, or all terms of a new
+    /// product.
     pub(in crate::gateway) fn product_effects(&self, product: &Product) -> Vec<ProposalEffect> {
         let current = self.lookup_products(&[product.id]).pop().flatten();
         let (is_new, ledger) = (current.is_none(), product.ledger.get());
@@ -60,7 +61,7 @@ impl Gateway {
     }
 }
 
-/// A deposit product is told as a whole.
+/// Returns the effect of a deposit product, which is shown as a whole rather than by term.
 pub(super) fn deposit_product_effects(directory: &Directory, product: &DepositProduct) -> Vec<ProposalEffect> {
     let is_known = directory.products.iter().any(|known| known.id == product.id.to_string());
     let before = if is_known { "the version in force" } else { "no product" };
@@ -68,7 +69,7 @@ pub(super) fn deposit_product_effects(directory: &Directory, product: &DepositPr
     vec![ProposalEffect { what: subject, before: before.to_owned(), after: "this version".to_owned() }]
 }
 
-/// What somebody may do before and after an order.
+/// Returns a principal's roles before and after a grant or revocation.
 pub(in crate::gateway) fn effects_of_grant(access: &Access, command: &AccessCommand) -> Vec<ProposalEffect> {
     let (AccessCommand::Grant { principal, .. } | AccessCommand::Revoke { principal, .. }) = command;
     let held: Vec<(Role, &Scope)> = roles_of(access, principal);

@@ -1,9 +1,10 @@
-//! How much one client address may hold of a node: connections, and bytes of requests that have not come whole.
+//! Per-address limits on a node's resources: connections, and bytes of partially received requests.
 //!
-//! What a request holds once it is here, the proposer bounds. Before that nobody answers for it: a client that sends half of many requests and
-//! waits would hold their bytes. So they are counted while they come, and have to be here in time.
+//! The proposer bounds the memory of complete requests, but nothing else bounds incomplete ones: a client
+//! could pin memory by sending half of many requests and then stalling. Their bytes are therefore counted as
+//! they arrive, and each request must complete within a deadline.
 //!
-//! An address is one of IPv4, or the network of 64 bits that a machine of IPv6 has to itself.
+//! An address is one IPv4 address, or the IPv6 /64 network that a single machine typically has.
 
 use crate::config::ClientLimits;
 use hyper::body::{Body, Bytes, Frame, SizeHint};
@@ -18,7 +19,7 @@ use std::time::Duration;
 use tokio::time::{Instant, Sleep};
 use tonic::Status;
 
-/// All clients that have a connection, by their address.
+/// Tracks all connected clients by address.
 #[derive(Clone)]
 pub(super) struct ClientLimiter {
     limits: Arc<RwLock<Limits>>,
@@ -40,14 +41,14 @@ impl Limits {
     }
 }
 
-/// What one address holds.
+/// The resources held by one address.
 #[derive(Default)]
 struct ClientUsage {
     connections: AtomicUsize,
     unfinished_bytes: AtomicUsize,
 }
 
-/// One connection. Dropped, it makes room for another.
+/// The permit for one connection. Dropping it frees the slot.
 pub(super) struct ConnectionPermit {
     limiter: ClientLimiter,
     address: IpAddr,
@@ -70,12 +71,12 @@ impl ClientLimiter {
         *self.limits.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Other limits from now on; who is in stays.
+    /// Applies new limits. Existing connections are not closed.
     pub(super) fn set_limits(&self, limits: &ClientLimits) {
         *self.limits.write().unwrap_or_else(PoisonError::into_inner) = Limits::of(limits);
     }
 
-    /// Takes a connection in, unless its address has enough of them.
+    /// Admits a connection, unless its address has reached the limit.
     pub(super) fn admit(&self, from: IpAddr) -> Option<ConnectionPermit> {
         let address = client_key(from);
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
@@ -90,7 +91,7 @@ impl ClientLimiter {
 
 impl Drop for ConnectionPermit {
     fn drop(&mut self) {
-        // Under the lock, so that nobody enters by a count that is thrown away.
+        // Hold the lock, so that no new connection increments a counter that is being removed.
         let mut clients = self.limiter.clients.lock().unwrap_or_else(PoisonError::into_inner);
         if self.client.connections.fetch_sub(1, Ordering::Relaxed) == 1 {
             clients.remove(&self.address);
@@ -98,13 +99,13 @@ impl Drop for ConnectionPermit {
     }
 }
 
-/// A request's body on its way.
+/// A request body that is still being received.
 pub(super) struct LimitedBody<B> {
     body: B,
     permit: Arc<ConnectionPermit>,
     held_bytes: usize,
     deadline: Instant,
-    /// Begins when the body is waited for.
+    /// The deadline timer, created when the body first has to be awaited.
     timer: Option<Pin<Box<Sleep>>>,
 }
 
@@ -114,7 +115,7 @@ impl<B> LimitedBody<B> {
         Self { body, permit, held_bytes: 0, deadline, timer: None }
     }
 
-    /// Counts bytes that have come.
+    /// Accounts for received bytes.
     fn hold(&mut self, bytes: usize) -> Result<(), Status> {
         self.held_bytes += bytes;
         let total_bytes = self.permit.client.unfinished_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;

@@ -1,8 +1,9 @@
-//! Lets clients in and serves them, HTTP/2 or HTTP/1.1, each connection by a task of its own.
+//! Accepts client connections and serves HTTP/2 or HTTP/1.1, with one task per connection.
 //!
-//! **Limits.** So many connections, and calls of each at once. Who shows no certificate in time, or says nothing, or stops
-//! within the head of a request, is cut off; who stops within a call is noticed by pings, or by the call's deadline. Each
-//! connection that does not end in order is counted by the reason. What one address may hold: `client_limits.rs`.
+//! **Limits.** The number of connections and the concurrent calls per connection are bounded. A client is
+//! disconnected if it does not present a certificate in time, sends nothing, or stalls in a request header. A
+//! stall during a call is detected by pings or by the call's deadline. Connections that end abnormally are
+//! counted by reason. Per-address limits are in `client_limits.rs`.
 
 use super::client_limits::{LimitedBody, ClientLimiter, ConnectionPermit};
 use crate::gateway::admission::{Peer, PresentedCredential};
@@ -26,21 +27,21 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tonic::codegen::Service as _;
 
-/// Connections at once; more are closed unheard.
+/// Maximum number of concurrent connections. Further ones are closed without being read.
 const CONNECTIONS_MAX: usize = 4_096;
-/// Calls of one connection that are served at once; more wait.
+/// Maximum number of concurrent calls per connection. Further ones wait.
 const CALLS_MAX: u32 = 1_024;
-/// How often a client who speaks HTTP/2 is asked whether he is still there.
+/// Keep-alive ping interval for HTTP/2 clients.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
-/// The first words of HTTP/2: after so many bytes it is clear which protocol a client speaks.
+/// Length of the HTTP/2 connection preface. This many bytes identify the client's protocol.
 const PREFACE_BYTES: usize = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".len();
 
-/// How long clients may take.
+/// Timeouts for clients.
 #[derive(Clone, Copy)]
 pub(super) struct ClientTimeouts {
-    /// To show a certificate, and then to say which protocol they speak.
+    /// The timeout for the TLS handshake, and then again for sending the protocol preface.
     handshake: Duration,
-    /// Over the head of a request, and between two of them in HTTP/1.1.
+    /// The timeout for a request header, and for idle time between HTTP/1.1 requests.
     header: Duration,
 }
 
@@ -56,7 +57,7 @@ impl ClientTimeouts {
     }
 }
 
-/// See the module.
+/// The client listener. See the module documentation.
 pub(super) struct ClientListener {
     pub(super) listener: TcpListener,
     pub(super) acceptor: Option<ClientAcceptor>,
@@ -65,7 +66,7 @@ pub(super) struct ClientListener {
     pub(super) limits: ClientLimiter,
 }
 
-/// What serving one client takes.
+/// The state needed to serve one connection.
 #[derive(Clone)]
 struct ConnectionHandler {
     protocols: Arc<auto::Builder<TokioExecutor>>,
@@ -76,7 +77,7 @@ struct ConnectionHandler {
 }
 
 impl ClientListener {
-    /// Until the door is closed; then calls under way get their answers.
+    /// Serves until shutdown is signalled, then lets in-flight calls complete.
     pub(super) async fn serve(self, mut shutdown: watch::Receiver<()>) {
         let Self { listener, acceptor, router, timeouts, limits } = self;
         let protocols = Arc::new(protocols(timeouts));
@@ -88,7 +89,7 @@ impl ClientListener {
                 Some(_finished) = connections.join_next() => continue,
                 accepted = listener.accept() => accepted,
             };
-            // Out of descriptors, or a connection that was reset while it waited: neither is a reason to stop.
+            // Either file descriptors ran out or a queued connection was reset. Neither is fatal.
             let Ok((stream, from)) = accepted else {
                 tokio::time::sleep(Duration::from_millis(10)).await;
                 continue;
@@ -138,7 +139,7 @@ fn protocols(timeouts: ClientTimeouts) -> auto::Builder<TokioExecutor> {
 }
 
 impl ConnectionHandler {
-    /// Serves one client until he hangs up.
+    /// Serves one client until it disconnects.
     async fn serve_connection(mut self, stream: TcpStream, from: IpAddr, permit: Arc<ConnectionPermit>) -> Result<(), NetError> {
         stream.set_nodelay(true)?;
         let (transport, client) = self.authenticate(Box::new(stream)).await?;
@@ -147,7 +148,7 @@ impl ConnectionHandler {
         let bytes_read = Arc::new(AtomicUsize::new(0));
         let io = TokioIo::new(CountingStream { transport, bytes_read: bytes_read.clone() });
         let router = self.router;
-        // Each call says who is at the other end.
+        // Attach the peer's identity to every request.
         let service = service_fn(move |mut request: hyper::Request<Incoming>| {
             let (mut router, permit) = (router.clone(), permit.clone());
             request.extensions_mut().insert(peer.clone());
@@ -180,7 +181,7 @@ impl ConnectionHandler {
         }
     }
 
-    /// The stream of a client who is no stranger, and who he is.
+    /// Authenticates a client and returns its stream and identity.
     async fn authenticate(&self, transport: BoxedStream) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
         let Some(acceptor) = &self.acceptor else { return Ok((transport, None)) };
         let accepted = tokio::time::timeout(self.timeouts.handshake, acceptor.accept(transport)).await;
@@ -189,7 +190,7 @@ impl ConnectionHandler {
     }
 }
 
-/// Why a connection did not end in order.
+/// Classifies the error that ended a connection abnormally.
 fn fault(error: &(dyn std::error::Error + 'static), timeouts: ClientTimeouts) -> NetError {
     match error.downcast_ref::<hyper::Error>() {
         Some(error) if error.is_timeout() => timeouts.timeout_error(),
@@ -198,7 +199,7 @@ fn fault(error: &(dyn std::error::Error + 'static), timeouts: ClientTimeouts) ->
     }
 }
 
-/// A stream that counts what is read from it.
+/// A stream that counts the bytes read from it.
 struct CountingStream {
     transport: BoxedStream,
     bytes_read: Arc<AtomicUsize>,
@@ -254,7 +255,7 @@ mod tests {
     use axum::routing::{get, post};
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-    /// What a client hears who says only this, until he is cut off.
+    /// Sends only these bytes and returns everything received until the server disconnects.
     async fn response_to(request: &[u8]) -> String {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();

@@ -1,10 +1,12 @@
-//! What a browser may ask for: pages of other sites must not act through it on a node that it can reach.
+//! Cross-site request protection: pages of other sites must not use a browser to act on a node that it can
+//! reach.
 //!
-//! Such a page can send a form anywhere (so a browser's request bears the content type of JSON, which a form cannot have), says where it
-//! comes from (`Origin`), and can have its own name lead to a node's address (so the name that is called, `Host`, is one of the node's).
-//! Other programs are not asked any of this: `curl -d` goes on working.
+//! There are three checks. A foreign page can submit a form anywhere, so browser requests must have the JSON
+//! content type, which forms cannot send. It reveals its source in `Origin`. And it can rebind its DNS name
+//! to a node's address, so `Host` must be one of the node's names. Other clients are exempt, so `curl -d`
+//! keeps working.
 //!
-//! The console's own forms are no JSON: they bear a token, which the console asks for.
+//! The console's own forms are not JSON. They carry a CSRF token, which the console verifies.
 
 use crate::config::Config;
 use crate::gateway::rest;
@@ -16,11 +18,11 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-/// The names of a node, in small letters.
+/// A node's host names, in lower case.
 pub(super) struct HostNames(BTreeSet<String>);
 
 impl HostNames {
-    /// Those that its configuration and its certificate have.
+    /// Collects the names from the node's configuration and certificate.
     pub(super) fn of(config: &Config) -> Arc<Self> {
         let advertised = config.advertise.client.as_deref().map(host_of);
         let certificate = config.certificates().ok().flatten();
@@ -32,7 +34,8 @@ impl HostNames {
         ))
     }
 
-    /// Whether a name is the node's. Addresses are, and names without a dot: nobody outside can have them lead here.
+    /// Returns whether a host name belongs to the node. IP addresses and names without a dot always do,
+    /// because an outsider cannot point them at this node.
     fn contains(&self, host: &str) -> bool {
         let host = host.trim_end_matches('.').to_ascii_lowercase();
         let address = host.trim_start_matches('[').trim_end_matches(']');
@@ -42,7 +45,7 @@ impl HostNames {
             || self.0.contains(&host)
     }
 
-    /// Why a request is refused, if it is.
+    /// Returns the status and reason if the request must be rejected.
     fn rejection_for(
         &self,
         (method, path): (&Method, &str),
@@ -66,7 +69,7 @@ impl HostNames {
                 ),
             ));
         }
-        // `null` has no host.
+        // The origin `null` has no host.
         let origin_host = origin.map(|origin| origin.split_once("://").map_or("", |(_, host)| host));
         let is_own = |origin_host: &str| origin_host.eq_ignore_ascii_case(request_host) || self.0.contains(host_of(origin_host));
         if let Some(origin_host) = origin_host.filter(|origin_host| !is_own(origin_host)) {
@@ -89,7 +92,7 @@ impl HostNames {
     }
 }
 
-/// The host of `host:port`.
+/// Returns the host part of `host:port`.
 fn host_of(authority: &str) -> &str {
     match authority.rsplit_once(':') {
         Some((host, port)) if port.bytes().all(|digit| digit.is_ascii_digit()) => host,
@@ -97,7 +100,7 @@ fn host_of(authority: &str) -> &str {
     }
 }
 
-/// Refuses what a page of another site asks for.
+/// Middleware that rejects cross-site requests.
 pub(super) async fn check(State(names): State<Arc<HostNames>>, request: Request, next: Next) -> Response {
     let request_host = request.uri().authority().map(axum::http::uri::Authority::as_str);
     let host = || request.headers().get(header::HOST).and_then(|host| host.to_str().ok());
@@ -145,7 +148,7 @@ mod tests {
         let agent = ("user-agent", "Mozilla/5.0 (X11; Linux x86_64)");
         assert_eq!(status(&Method::POST, "127.0.0.1:7001", &[form, ("user-agent", "curl/8.5.0")]), 200);
         assert_eq!(status(&Method::POST, "whatever.example", &[form]), 200);
-        // The node's own pages.
+        // Requests from the node's own pages.
         for host in
             ["127.0.0.1:7001", "localhost:7001", "[::1]:7001", "fen.bank.example", "FEN.bank.example:443"]
         {
@@ -153,7 +156,7 @@ mod tests {
             assert_eq!(status(&Method::POST, host, &[json, agent, ("origin", &origin)]), 200, "{host}");
             assert_eq!(status(&Method::GET, host, &[agent]), 200, "{host}");
         }
-        // A form of another site, one that sends JSON, and one whose name leads here.
+        // A cross-site form, cross-site JSON requests, and DNS rebinding.
         assert_eq!(
             status(&Method::POST, "127.0.0.1:7001", &[form, agent, ("origin", "http://evil.example")]),
             403
@@ -168,7 +171,7 @@ mod tests {
             status(&Method::POST, "127.0.0.1:7001", &[form, ("origin", "http://127.0.0.1:7001")]),
             415
         );
-        // Behind something that ends TLS and calls by address.
+        // Behind a proxy that terminates TLS and connects by IP address.
         assert_eq!(
             status(&Method::POST, "127.0.0.1:7001", &[json, ("origin", "https://fen.bank.example")]),
             200

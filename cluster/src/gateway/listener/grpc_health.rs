@@ -1,4 +1,5 @@
-//! gRPC's standard health service, for load balancers and watchers that know nothing of Fen: the answer is that of `/readyz`.
+//! The standard gRPC health service, for generic load balancers and monitors. It reports the same status as
+//! `/readyz`.
 
 use crate::node::{NodeContext, readiness};
 use fen_api::wire::{batches_server, cluster_server, history_server, ledger_server};
@@ -10,10 +11,10 @@ use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_server::Health;
 use tonic_health::pb::{HealthCheckRequest, HealthCheckResponse};
 
-/// A client that watches hears of a change within this.
+/// Poll interval. A watching client is notified of a change within this time.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What can be asked for; the empty name is the node as a whole.
+/// The service names that can be checked. The empty name refers to the node as a whole.
 const SERVICES: [&str; 5] = [
     "",
     ledger_server::SERVICE_NAME,
@@ -22,7 +23,7 @@ const SERVICES: [&str; 5] = [
     cluster_server::SERVICE_NAME,
 ];
 
-/// See the module.
+/// The gRPC health service. See the module documentation.
 pub(super) struct HealthService(pub(super) Arc<NodeContext>);
 
 async fn serving_status(context: &NodeContext) -> i32 {
@@ -51,7 +52,7 @@ impl Health for HealthService {
     ) -> Result<Response<Self::WatchStream>, Status> {
         let service = request.into_inner().service;
         if !SERVICES.contains(&service.as_str()) {
-            // It may come with a later release: so the protocol has it.
+            // The protocol requires the stream to stay open, since the service may be added later.
             let unknown = HealthCheckResponse { status: ServingStatus::ServiceUnknown.into() };
             let waiting = stream::once(std::future::ready(Ok(unknown))).chain(stream::pending());
             return Ok(Response::new(waiting.boxed()));

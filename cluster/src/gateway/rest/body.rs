@@ -1,4 +1,4 @@
-//! A request's body, and in the words of all other mistakes why there is none.
+//! Extracts a request body, reporting failures in the API's standard error format.
 
 use super::error;
 use axum::body::Bytes;
@@ -7,7 +7,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use tonic::{Code, Status};
 
-/// A whole body.
+/// A completely received request body.
 pub(super) struct FullBody(pub(super) Bytes);
 
 impl<S: Send + Sync> FromRequest<S> for FullBody {
@@ -18,7 +18,8 @@ impl<S: Send + Sync> FromRequest<S> for FullBody {
             Ok(bytes) => return Ok(Self(bytes)),
             Err(rejection) => rejection,
         };
-        // What one client may hold is bounded where requests come in, for gRPC as for REST.
+        // Per-client limits are enforced at the listener, for both gRPC and REST, and arrive here as a gRPC
+        // status.
         let mut cause: Option<&(dyn std::error::Error + 'static)> = Some(&rejection);
         while let Some(source) = cause {
             if let Some(status) = source.downcast_ref::<Status>() {

@@ -1,5 +1,5 @@
-//! Searches, sums, exports and proofs over REST: what follows the question mark, and the answers that `fen ... --json`
-//! prints; exports are CSV, row after row for as long as the reader reads.
+//! REST endpoints for searches, turnover, exports and proofs. They parse the query string and return the same
+//! JSON as `fen ... --json`. Exports are streamed as CSV for as long as the client keeps reading.
 
 use super::reports::{ReportQuery, parse_id, totals, malformed_reply, invalid_field};
 use super::{PageResponse, PageRequest, routes, error_response};
@@ -25,7 +25,7 @@ use futures_util::stream;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// A page of an export may have to find its place in all of history.
+/// Timeout for one export page, which may have to locate its start position in all of history.
 const PAGE_TIMEOUT: Duration = Duration::from_mins(1);
 
 impl ReportQuery<'_> {
@@ -155,7 +155,8 @@ pub(super) fn turnover(page: PageRequest<'_>) -> PageResponse<'_> {
     })
 }
 
-/// CSV: a head, then pages of rows, until one says that it is the last, or the reader has gone. Who may not read it hears so before the head.
+/// Streams CSV: a header, then pages of rows until the last page or until the client disconnects. An
+/// authorisation error is returned before the header is sent.
 async fn csv_response<P, F, R>(header_row: &[&str], first: R, page: P) -> Response
 where
     P: Fn(R) -> F + Send + 'static,
@@ -168,7 +169,7 @@ where
         Err(error) => return error_response(&error.into()),
     };
     let header_row = stream::once(std::future::ready(Ok(Bytes::from(header_row.join(",") + "\r\n" + &rows))));
-    // Rows are read when the call has been answered: they are the caller's all the same.
+    // Later pages are read after the handler has returned, so they must still run as the original caller.
     let caller = Caller::current();
     let rows = stream::try_unfold((page, next), move |(page, next)| {
         let caller = caller.clone();
@@ -196,8 +197,8 @@ fn parse_list<T>(
     text.unwrap_or_default().split(',').filter(|text| !text.is_empty()).map(parse_item).collect()
 }
 
-/// All records of a range. A piece of history that cannot be read breaks the answer off: half a table that looks whole
-/// would be worse.
+/// Exports all records in a range. Unreadable history aborts the response, because a partial table that looks
+/// complete would be worse.
 pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let parse_request = || {
         let query = ReportQuery::of(query.as_deref(), routes::EXPORT_TRANSFERS)?;
@@ -231,7 +232,7 @@ pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(qu
     .await
 }
 
-/// All accounts, as they are when their page is read.
+/// Exports all accounts, each as of the time its page is read.
 pub(super) async fn export_accounts(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let parse_request = || {
         let query = ReportQuery::of(query.as_deref(), routes::EXPORT_ACCOUNTS)?;
@@ -268,7 +269,7 @@ fn path_texts(hashes: &[Vec<u8>]) -> Vec<Option<String>> {
     hashes.iter().map(|hash| hash_text(hash)).collect()
 }
 
-/// What a digest says of each shard. It is signed by the caller, who has the key; the cluster never has it.
+/// Returns the digest contents of each shard. The caller signs them; the cluster never holds the key.
 pub(super) fn heads(page: PageRequest<'_>) -> PageResponse<'_> {
     let PageRequest { gateway, call, query, .. } = page;
     Box::pin(async move {

@@ -1,8 +1,9 @@
-//! The description of REST as `OpenAPI`, from which clients are generated. It follows from `routes.rs` and from the answers' declarations;
-//! `cluster/api/openapi.json` is a copy for who has no node at hand, which the test below writes anew.
+//! The `OpenAPI` description of the REST API, from which clients are generated. It is derived from
+//! `routes.rs` and the response type declarations. `cluster/api/openapi.json` is a copy for use without a
+//! running node, and the test below regenerates it.
 //!
-//! With `?numbers=text` it describes the answers that `Fen-Numbers: text` gives, and has every call of the generated client ask for
-//! them: for languages whose numbers are doubles.
+//! With `?numbers=text` it describes the responses to `Fen-Numbers: text` and makes every call of the
+//! generated client send that header. This is for languages whose numbers are doubles.
 
 use super::routes::{self, Parameter, ParameterKind, ROUTES, Route, RouteResponse};
 use super::{error, json};
@@ -21,7 +22,7 @@ const ABOUT: &str = "Double-entry books for people and tools. Bodies and replies
     answer may be sent again as it was: the ids make sure that nothing is done twice. Whole numbers that can pass 2^53 (stamps, \
     `user_data_64`) come as strings to whoever sends `Fen-Numbers: text`.";
 
-/// Each answer that is no result: its name, its status, and when it is given.
+/// The error responses, each with its name, HTTP status and description.
 const ERROR_RESPONSES: [(&str, &str, &str); 10] = [
     ("Wrong", "400", "The body is no command, or the cluster cannot take it as a whole; nothing was done"),
     ("Unknown", "401", "Nobody is named: a certificate, or `Authorization: Bearer TOKEN`"),
@@ -34,12 +35,12 @@ const ERROR_RESPONSES: [(&str, &str, &str); 10] = [
     ("NotNow", "503", "Busy, or nobody leads at the moment: send it again as it was"),
     ("NoRoom", "507", "A disk is full; nothing was done"),
 ];
-/// Those to a call without a body.
+/// The error statuses of a request without a body.
 const READ_ERROR_STATUSES: [&str; 5] = ["400", "401", "403", "429", "503"];
 
 static DESCRIPTION: LazyLock<Value> = LazyLock::new(description);
 
-/// What the paths are and mean.
+/// Builds the `OpenAPI` document.
 fn description() -> Value {
     let mut paths = Map::new();
     for route in ROUTES {
@@ -87,7 +88,7 @@ fn description() -> Value {
     })
 }
 
-/// What has a name of its own, for generated clients.
+/// Returns the named schemas, which become types in generated clients.
 fn schemas() -> Value {
     let text = String::schema;
     let (amount, flags) = (Minor::<u128>::schema(), Vec::<String>::schema());
@@ -126,7 +127,7 @@ fn schemas() -> Value {
     })
 }
 
-/// Names what has a name, instead of telling it again.
+/// Replaces inline copies of named schemas with references.
 fn replace_with_refs(node: &mut Value, schemas: &Value) {
     let matching = schemas.as_object().into_iter().flatten().find(|(_, schema)| **schema == *node);
     if let Some((name, _)) = matching {
@@ -158,7 +159,7 @@ fn responses(
     responses
 }
 
-/// What a path names in braces.
+/// Describes the path parameter in braces, if there is one.
 fn path_parameter(path: &str, ops: Option<&[&str]>) -> Option<Value> {
     let name = path.split_once('{')?.1.split_once('}')?.0;
     Some(match ops {
@@ -236,7 +237,8 @@ fn report_operation(report: &ReportRoute) -> Value {
         "responses": responses("What was asked for", Some(("application/json", schema)), error_responses)})
 }
 
-/// `lookup_loans` is `lookupLoan` for one of them, and `get_account_loans` stays `getAccountLoans`.
+/// Returns a report's operation id: `lookup_loans` becomes the singular `lookupLoan`, and `get_account_loans`
+/// becomes `getAccountLoans`.
 fn operation_id(report: &ReportRoute) -> String {
     let mut words = report.op.split('_');
     let mut name = words.next().unwrap_or_default().to_owned();
@@ -248,7 +250,7 @@ fn operation_id(report: &ReportRoute) -> String {
     name.strip_suffix('s').filter(|_| is_single).map_or(name.clone(), str::to_owned)
 }
 
-/// Answers with the description that is asked for.
+/// Serves the requested variant of the description.
 pub(super) async fn serve_description(RawQuery(query): RawQuery) -> Response {
     match query.as_deref().unwrap_or_default() {
         "" => json(StatusCode::OK, DESCRIPTION.to_string()),
@@ -271,7 +273,7 @@ fn with_numbers_as_text(mut description: Value) -> Value {
     description
 }
 
-/// Fields whose numbers can pass 2^53 are strings, wherever an object has them.
+/// Changes the type of every field whose value can exceed 2^53 to string, recursively.
 fn stringify_large_integers(node: &mut Value) {
     match node {
         Value::Object(fields) => {
@@ -300,7 +302,8 @@ fn stringify_large_integers(node: &mut Value) {
 mod tests {
     use super::*;
 
-    /// Where the copy is out of date it is written anew, and the test fails once: look at what has changed, and commit it.
+    /// If the copy is out of date, the test regenerates it and fails once. Review the changes and commit
+    /// them.
     #[test]
     fn committed_openapi_matches_the_served_description() {
         let path = concat!(env!("CARGO_MANIFEST_DIR"), "/api/openapi.json");

@@ -1,8 +1,9 @@
-//! Batches as packed records, which any language can write with its standard library: accounts and transfers of 128 bytes as they lie
-//! in the log, answered by results of 16 bytes, one for each, in order.
+//! Batches as packed records, which any language can encode with its standard library. Accounts and transfers
+//! are 128 bytes each, in the log's layout. The response has one 16-byte result per record, in order.
 //!
-//! A result has the event's stamp in its first 8 bytes and the number of its status in the next 2, both little-endian. Names of all
-//! statuses are served beside them, so that no client keeps a list. `Fen-Leader` names the node that leads, where that is another one.
+//! A result holds the event's timestamp in its first 8 bytes and its status number in the next 2, both
+//! little-endian. The status names are served as well, so clients need no list of their own. If another node
+//! is the leader, `Fen-Leader` identifies it.
 
 use super::body::FullBody;
 use super::{call_from_headers, json, error_response};
@@ -15,7 +16,7 @@ use fen_api::LEADER_KEY;
 use fen_book::{CreateAccountStatus, CreateTransferStatus};
 use serde_json::{Map, Value, json as value};
 
-/// Opens accounts.
+/// Creates accounts.
 pub(super) async fn accounts(State(gateway): State<Gateway>, headers: HeaderMap, records: FullBody) -> Response {
     submit(&gateway, kind::CREATE_ACCOUNTS, &headers, records).await
 }
@@ -44,7 +45,7 @@ async fn submit(gateway: &Gateway, kind: u16, headers: &HeaderMap, FullBody(reco
     }
 }
 
-/// The names of statuses by their numbers.
+/// Returns the status names by number.
 pub(super) async fn statuses() -> Response {
     let accounts = CreateAccountStatus::ALL.iter().map(|status| (status.number(), status.name()));
     let transfers = CreateTransferStatus::ALL.iter().map(|status| (status.number(), status.name()));

@@ -1,4 +1,5 @@
-//! Statements and reports over REST: what follows the question mark, and the answers that `fen ... --json` prints.
+//! REST endpoints for statements and reports. They parse the query string and return the same JSON as
+//! `fen ... --json`.
 
 use super::routes::{self, Parameter};
 use super::{PageResponse, PageRequest, Place, error, json, error_response};
@@ -18,15 +19,16 @@ use percent_encoding::percent_decode_str;
 use serde_json::{Value, json as value};
 use std::borrow::Cow;
 
-/// Lines of a statement where the caller says nothing.
+/// The default number of lines in a statement.
 const DEFAULT_LIMIT: u32 = 100;
 
-/// What follows the question mark; each name is asked for once, and what nobody asked for is named.
+/// A parsed query string. Each parameter is read once, and unknown parameters are reported as errors.
 pub(super) struct ReportQuery<'a> {
     pairs: Vec<(&'a str, Cow<'a, str>)>,
 }
 
-/// Names and values of a query. The marks of a position (`1:5.2.77`) may come as they are or as `%3A`, as most languages write them.
+/// Splits a query string into names and values. The separators in a position (`1:5.2.77`) may be literal or
+/// percent-encoded (`%3A`), as most languages send them.
 pub(super) fn pairs(query: &str) -> Vec<(&str, Cow<'_, str>)> {
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
     pairs
@@ -96,7 +98,7 @@ impl<'a> ReportQuery<'a> {
     }
 }
 
-/// How many lines are asked for.
+/// Parses the requested number of lines.
 pub(super) fn parse_limit(text: Option<&str>) -> Result<u32, ExecuteError> {
     let max = fen_ledger::statement::LINES_MAX;
     let parse_limit = text.map_or(Ok(DEFAULT_LIMIT), str::parse).ok().filter(|parse_limit| (1..=max).contains(parse_limit));
@@ -125,7 +127,7 @@ pub(super) fn json_response(result: Result<Option<String>, ExecuteError>, call: 
     }
 }
 
-/// Who asked for each of some transfers, where the caller wants to know.
+/// Returns the caller that submitted each transfer, if the query requests it.
 async fn submitters(
     gateway: &Gateway,
     query: &ReportQuery<'_>,
@@ -200,7 +202,7 @@ pub(super) fn trial_balance(page: PageRequest<'_>) -> PageResponse<'_> {
     })
 }
 
-/// What a ledger adds up to.
+/// Converts a ledger's totals to JSON.
 pub(super) fn totals(ledger: &wire::LedgerTotals) -> Value {
     value!({
         "ledger": ledger.ledger, "accounts": ledger.accounts,
@@ -209,13 +211,14 @@ pub(super) fn totals(ledger: &wire::LedgerTotals) -> Value {
     })
 }
 
-/// What a feed refuses is its position.
+/// Attributes a rejected feed request to its `from` position.
 fn position_error(error: ServeError) -> ExecuteError {
     if let ServeError::Rejected(reason) = error { invalid_field("from", reason) } else { error.into() }
 }
 
-/// What happened, one object a line, for as long as the reader reads. Why a position is refused is an answer of its own. While a stream waits,
-/// blanks come in front of the next line, which readers of JSON pass over.
+/// Streams the change feed as one JSON object per line for as long as the client keeps reading. An invalid
+/// position yields an error response instead. While the stream is idle it sends spaces as a keep-alive, which
+/// JSON parsers ignore.
 pub(super) async fn feed(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let open_feed = || {
         let query = ReportQuery::of(query.as_deref(), routes::FEED)?;

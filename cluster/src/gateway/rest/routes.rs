@@ -1,7 +1,8 @@
-//! What REST offers: each path with who may ask, what may be asked, and what it answers.
+//! The REST route table: each path with its required permission, its parameters and its response.
 //!
-//! Handlers read what follows the question mark by these lists, the gateway finds the operation of a call here, and `description.rs` makes
-//! the `OpenAPI` document of them. Reports have their paths in `fen_json::report`.
+//! Handlers parse query strings using these lists, the gateway looks up a call's operation here, and
+//! `description.rs` generates the `OpenAPI` document from them. The paths of reports are defined in
+//! `fen_json::report`.
 
 use CallAccess::{ByContent, Unrestricted};
 use ParameterKind::{Date, Flag, OneOf, SmallInteger, Text, LargeInteger};
@@ -15,33 +16,33 @@ use fen_json::report::{
 };
 use serde_json::{Value, json};
 
-/// What is known of a call by its name.
+/// How a call is authorised, based on its name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum CallAccess {
-    /// A page for every caller who is let in: figures, health, the description of REST.
+    /// Available to every admitted caller: metrics, health and the API description.
     Unrestricted,
-    /// This.
+    /// Requires permission for this operation.
     Operation(Op),
-    /// Its content says what it is: the gateway judges it.
+    /// The operation depends on the request's content, which the gateway authorises.
     ByContent,
-    /// It is not in the table.
+    /// The call is not in the table.
     Unknown,
 }
 
-/// What a parameter's text may be.
+/// The type of a query parameter.
 #[derive(Clone, Copy)]
 pub(super) enum ParameterKind {
     Text,
     Date,
     Flag,
-    /// Up to 32 bits.
+    /// An integer of up to 32 bits.
     SmallInteger,
-    /// Up to 64 bits.
+    /// An integer of up to 64 bits.
     LargeInteger,
     OneOf(&'static [&'static str]),
 }
 
-/// What may follow the question mark.
+/// A query parameter.
 #[derive(Clone, Copy)]
 pub(super) struct Parameter {
     pub(super) name: &'static str,
@@ -94,7 +95,7 @@ pub(super) const FEED: &[Parameter] = &[
     CODE,
     optional("product", Text, "Postings and control accounts of one loan product"),
 ];
-/// What both searches take, and then their own.
+/// Lists the parameters common to both searches, followed by the given ones.
 macro_rules! search {
     ($($own:expr,)+) => {
         &[IDS, REFERENCE, DATA_64, DATA_32, LEDGERS, CODES, FLAGS, WITHOUT, FROM, TO, NEWEST, LIMIT, AFTER, $($own,)+]
@@ -145,7 +146,7 @@ pub(super) const CONSISTENCY: &[Parameter] = &[
     required("older", LargeInteger, "Records of the older digest"),
     required("newer", LargeInteger, "Records of the newer digest"),
 ];
-/// Read as a filter of `fen exec`.
+/// Parameters that are parsed as a `fen exec` filter.
 const ENTRIES: &[Parameter] = &[
     LIMIT,
     optional("debits", Flag, "Entries that debit the account; true unless said"),
@@ -161,33 +162,33 @@ const NUMBERS: &[Parameter] = &[optional(
     "`text`: for clients whose numbers are doubles; their calls ask for stamps as strings",
 )];
 
-/// What a call answers when all is well.
+/// The success response of a route.
 #[derive(Clone, Copy)]
 pub(super) enum RouteResponse {
-    /// One thing, if there is one with this id.
+    /// A single JSON object, or 404 if the id does not exist.
     Found(fn() -> Value),
-    /// What there always is.
+    /// A JSON response that always exists.
     Json(fn() -> Value),
-    /// Text of a kind, for as long as the reader reads.
+    /// A stream with the given content type.
     Stream(&'static str),
-    /// A page for people and watchers.
+    /// A plain page for users and monitoring systems.
     Plain,
 }
 
-/// A body's kind, its schema, and an example.
+/// A request body's content type, schema and example.
 pub(super) type RouteBody = (&'static str, Value, Value);
 
-/// A call: its method, its path, its name in generated clients, and what it does.
+/// A REST endpoint: its method, path, name in generated clients and summary.
 pub(crate) struct Route {
     pub(crate) method: &'static str,
     pub(crate) path: &'static str,
     pub(super) name: &'static str,
     pub(super) summary: &'static str,
-    /// Who may ask.
+    /// How the call is authorised.
     pub(crate) access: CallAccess,
     pub(super) parameters: &'static [Parameter],
     pub(super) response: RouteResponse,
-    /// The body that it takes.
+    /// The request body, if any.
     pub(super) body: Option<fn() -> RouteBody>,
 }
 
@@ -221,7 +222,7 @@ fn any_object() -> Value {
     json!({"type": "object"})
 }
 
-/// A reply of `fen exec` with such results.
+/// Returns the schema of a `fen exec` reply with the given result type.
 pub(super) fn reply(result: &Value) -> Value {
     json!({"type": "object", "required": ["op", "results"],
         "properties": {"op": {"type": "string"}, "results": {"type": "array", "items": result}}})
@@ -286,7 +287,7 @@ fn totals() -> Value {
 const PACKED: &str = "At most 8,189 records of 128 bytes, little-endian, as the log has them. Each is answered by 16 bytes: \
     timestamp (8), number of the status (2), nothing (6).";
 
-/// All calls but reports.
+/// All routes except reports.
 pub(crate) const ROUTES: &[Route] = &[
     post(
         ("/v1/commands", "executeCommand"),
@@ -517,7 +518,7 @@ pub(crate) const ROUTES: &[Route] = &[
 
 const LOAN_EVENTS: &[&str] = &LOAN_OPS;
 
-/// The ops that a path's `{what}` may be, where it is no id.
+/// Returns the operations that a path's `{what}` can name, unless it is an id.
 pub(super) fn ops(route: &Route) -> Option<&'static [&'static str]> {
     (route.path == "/v1/loans/{what}").then_some(LOAN_EVENTS)
 }

@@ -1,8 +1,8 @@
-//! The keys of the bank's token issuer, from a file or from the address where it publishes them, and anew every few minutes:
-//! issuers change them.
+//! Loads the keys of the bank's token issuer from a file or from the URL where it publishes them, and reloads
+//! them every few minutes, because issuers rotate keys.
 //!
-//! A node starts without them too, and takes no token until it has them; keys that cannot be had or read leave the last ones
-//! in force.
+//! A node can start without the keys and rejects all tokens until it has them. If the keys cannot be fetched
+//! or parsed, the previous ones stay in use.
 
 use crate::config::TokensConfig;
 use axum::body::{Body, to_bytes};
@@ -22,41 +22,41 @@ use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_rustls::TlsConnector;
 
-/// Between two looks at them, and while there are none.
+/// The refresh interval, and the retry interval while no keys are loaded.
 const REFRESH_INTERVAL: Duration = Duration::from_mins(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
-/// Between two looks for a key that is not known.
+/// The minimum interval between refreshes triggered by an unknown key.
 const REFRESH_INTERVAL_MIN: Duration = Duration::from_secs(2);
-/// How long the issuer may take.
+/// The timeout for fetching keys from the issuer.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
-/// The longest list of keys.
+/// The maximum size of the key set.
 const KEYS_BYTES_MAX: usize = 1 << 20;
 
-/// An issuer whose keys are kept up to date for as long as anybody holds it.
+/// An issuer whose keys are refreshed for as long as a reference to it exists.
 pub(super) struct WatchedIssuer {
     pub(super) issuer: Arc<Issuer>,
-    /// Asks for a look at once.
+    /// Triggers an immediate refresh.
     refresh_trigger: Arc<Notify>,
-    /// How many looks there were.
+    /// The number of refreshes so far.
     refresh_count: watch::Receiver<u64>,
 }
 
 impl WatchedIssuer {
-    /// Until its keys were looked at again: a token bears a key that is not known yet.
+    /// Triggers a refresh and waits for it. Called when a token uses an unknown key.
     pub(super) async fn refresh(&self) {
         let mut refresh_count = self.refresh_count.clone();
         refresh_count.mark_unchanged();
         self.refresh_trigger.notify_one();
-        // Without an answer the keys of before stay in force.
+        // On timeout, the previous keys stay in use.
         let _result = tokio::time::timeout(FETCH_TIMEOUT, refresh_count.changed()).await;
     }
 }
 
-/// The issuer as the configuration names it.
+/// Creates the configured issuer.
 pub(super) fn issuer(config: &TokensConfig) -> Result<WatchedIssuer, String> {
     let issuer = Arc::new(Issuer::awaiting_keys(config.expected()));
     if address(&config.keys).is_none() {
-        // A file that is wrong is told at once.
+        // Report an invalid file immediately.
         let keys =
             std::fs::read_to_string(&config.keys).map_err(|error| format!("{}: {error}", config.keys))?;
         issuer.set_keys(&keys).map_err(|reason| format!("{}: {reason}", config.keys))?;
@@ -67,7 +67,7 @@ pub(super) fn issuer(config: &TokensConfig) -> Result<WatchedIssuer, String> {
     Ok(WatchedIssuer { issuer, refresh_trigger, refresh_count })
 }
 
-/// Where the keys are published, if they are no file.
+/// Returns the URL of the keys, or `None` if they are in a file.
 fn address(keys: &str) -> Option<Uri> {
     let address: Uri = keys.parse().ok()?;
     matches!(address.scheme_str(), Some("http" | "https")).then_some(address)
@@ -95,7 +95,7 @@ async fn refresh_loop(issuer: Weak<Issuer>, config: TokensConfig, refresh_trigge
         count_sender.send_modify(|count| *count += 1);
         tokio::select! {
             () = tokio::time::sleep(delay) => {}
-            // Tokens of unknown keys do not have the issuer asked without end.
+            // Rate-limit refreshes, so that tokens with unknown keys cannot flood the issuer.
             () = refresh_trigger.notified() => tokio::time::sleep_until(started_at + REFRESH_INTERVAL_MIN).await,
         }
     }

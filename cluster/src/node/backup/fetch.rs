@@ -1,4 +1,4 @@
-//! Reads a snapshot of all shards into the folder: only what is not there.
+//! Fetches a snapshot of all shards into the backup directory, skipping the files that are already there.
 
 use super::{BackupError, ProgressCallback, BackupDirectory, Manifest, Progress, ShardPart, VerificationScope, VERSION, file_error};
 use crate::shard::snapshot::{Contents, PagePart, SegmentPart, pack_page_id};
@@ -14,31 +14,32 @@ use std::fs;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
-/// A snapshot is lost where its shard's leader changes; a new one is taken so often. What was fetched counts.
+/// The maximum number of snapshot attempts. A snapshot is lost when its shard's leader changes, but the data
+/// already fetched is reused.
 const SNAPSHOTS_MAX: u32 = 20;
-/// Pages in one piece.
+/// The number of pages per request.
 const PAGES_PER_CHUNK: usize = 32;
 
-/// A backup that was taken.
+/// The result of a completed backup.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct BackupOutcome {
-    /// Its file's name in the folder.
+    /// The name of its manifest in the backup directory.
     pub name: String,
-    /// What it came to.
+    /// The final byte counts.
     pub progress: Progress,
-    /// Whether the cluster has held its shards against each other; nodes of an earlier release do not.
+    /// Whether the cluster checked its shards against each other. Nodes of an earlier release do not.
     pub is_checked: bool,
-    /// What does not add up between them: so it is in the books, not only in the backup.
+    /// The inconsistencies between shards. They exist in the ledger itself, not only in the backup.
     pub errors: Vec<String>,
-    /// Files of earlier backups that are damaged, and that the cluster cannot give again.
+    /// Corrupt files of earlier backups that the cluster can no longer supply.
     pub corrupt_files: Vec<String>,
 }
 
-/// Whom a backup is asked of: a client of the cluster, or in one process with a node its gateway.
+/// The source of a backup: a cluster client or, within a node's process, its gateway.
 pub trait SnapshotSource: Sync {
-    /// Has all shards keep a snapshot of one moment.
+    /// Makes all shards retain a snapshot of the same point in time.
     fn begin_backup(&self) -> impl Future<Output = Result<wire::BackupReply, ClientError>> + Send;
-    /// Reads a piece of it.
+    /// Reads a chunk of the snapshot.
     fn read_backup(
         &self,
         request: &wire::BackupPieceRequest,
@@ -55,7 +56,7 @@ impl SnapshotSource for Client {
     }
 }
 
-/// As [`take_checked`]: the backup's name, and what it came to.
+/// Like [`take_checked`], but returns only the backup's name and its byte counts.
 pub async fn take(
     client: &impl SnapshotSource,
     backup_directory: impl Into<BackupDirectory>,
@@ -66,8 +67,8 @@ pub async fn take(
     Ok((outcome.name, outcome.progress))
 }
 
-/// Takes a backup into `folder`, which may hold earlier ones. What lies there is read as well, a seventh each day or with `reads_all` all
-/// of it, and fetched anew where it is damaged.
+/// Takes a backup into `backup_directory`, which may contain earlier ones. Also verifies the existing files,
+/// a seventh each day or all of them with `verify_all`, and fetches corrupt ones again.
 pub async fn take_checked(
     client: &impl SnapshotSource,
     backup_directory: impl Into<BackupDirectory>,
@@ -100,7 +101,7 @@ pub async fn take_checked(
                 let corrupt = corrupt.iter().map(|path| path.display().to_string()).collect();
                 break (manifest, BackupOutcome { name: String::new(), progress, is_checked, errors, corrupt_files: corrupt });
             }
-            // The leader that kept the snapshot leads no more, or cannot be reached.
+            // The node that held the snapshot is no longer the leader, or is unreachable.
             Err(BackupError::Client(ClientError::Refused(_) | ClientError::Unreachable { .. }))
                 if snapshots < SNAPSHOTS_MAX => {}
             Err(error) => return Err(error),
@@ -135,7 +136,7 @@ impl<S: SnapshotSource> Fetch<'_, S> {
         Ok(read_chunk)
     }
 
-    /// All of something that comes in pieces.
+    /// Reads an object that is transferred in chunks.
     async fn read_all(
         &self,
         part: &wire::BackupPart,
@@ -163,7 +164,8 @@ impl<S: SnapshotSource> Fetch<'_, S> {
         Ok(ShardPart { group: part.group, contents: self.backup_directory.store_contents(&listed, self.scope)? })
     }
 
-    /// Whether a file is there; read where it is its turn, else known by its name and length.
+    /// Returns whether a file is present. Its contents are verified if it is due; otherwise only its name and
+    /// size are checked.
     fn has_file(&self, path: &Path, size: u64, is_valid: impl Fn(&[u8]) -> bool) -> bool {
         let is_valid: &dyn Fn(&[u8]) -> bool = &is_valid;
         self.backup_directory.has_file(path, size, self.scope.includes(path).then_some(is_valid))

@@ -1,7 +1,9 @@
-//! Brings the books of a backup to any later moment, by the archived logs (`log_archive.rs`).
+//! Point-in-time recovery: rolls a backup forward to any later time by replaying the archived logs
+//! (`log_archive.rs`).
 //!
-//! Of each log that part is applied which belongs to the moment (`log_time.rs`): all shards and the directory as they were, and with each
-//! step of a transfer the steps before it. What was on its way then goes on when the nodes are started.
+//! Each log is replayed up to the target time (`log_time.rs`). This yields all shards and the cluster
+//! directory as they were then, and every step of a transfer together with the steps before it. Transfers
+//! that were in flight resume when the nodes start.
 //!
 //! **Invariants.** Before anything is written it is known that no log has a gap up to the moment, and that the backup and all files are
 //! of one history. Where a backup or a log is of a release
@@ -29,20 +31,20 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io};
 
-/// Up to which moment, and with which logs.
+/// The target time of a restore and the archive to replay.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RestorePoint {
-    /// In nanoseconds since 1970.
+    /// The target time, in nanoseconds since 1970.
     pub nanoseconds: u64,
-    /// The folder that `[archive] directory` named in the nodes' configurations.
+    /// The directory configured as `[archive] directory` on the nodes.
     pub archive: PathBuf,
 }
 
 impl RestorePoint {
-    /// As people write it.
+    /// Parses a human-readable timestamp.
     ///
     /// # Errors
-    /// In words, how it is written.
+    /// Returns an error that shows the expected format.
     pub fn parse_time(text: &str) -> Result<u64, String> {
         let time: Option<jiff::Timestamp> = text.trim().parse().ok();
         time.and_then(|time| u64::try_from(time.as_nanosecond()).ok()).ok_or_else(|| {
@@ -50,7 +52,7 @@ impl RestorePoint {
         })
     }
 
-    /// For people, down to the millisecond before.
+    /// Formats a timestamp for display, truncated to milliseconds.
     pub fn format_time(nanoseconds: u64) -> String {
         let time = jiff::Timestamp::from_nanosecond(i128::from(nanoseconds)).unwrap_or_default();
         time.strftime("%Y-%m-%dT%H:%M:%S%.3fZ").to_string()
@@ -70,19 +72,20 @@ impl From<ArchiveError> for BackupError {
     }
 }
 
-/// Where a log goes on behind a backup.
+/// The position at which a log continues after a backup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct LogStart {
-    /// The last entry that the backup holds.
+    /// The last entry included in the backup.
     pub(super) index: u64,
-    /// The latest log time up to there.
+    /// The latest log time up to that entry.
     pub(super) latest: u64,
 }
 
-/// The same for all groups.
+/// The start positions of all groups.
 pub(super) type LogStarts = BTreeMap<u32, LogStart>;
 
-/// Where the logs go on behind a backup; `None` where it does not say, for it can be restored as it is only.
+/// Returns the positions at which the logs continue after a backup, or `None` if the backup does not record
+/// them and so cannot be rolled forward.
 pub(super) fn starts(backup_dir: &BackupDirectory, manifest: &Manifest) -> Result<Option<LogStarts>, BackupError> {
     let stored = DirectoryBackup::read(&backup_dir.read_contents(&manifest.directory)?);
     let stored = stored.map_err(|error| reject(error.to_string()))?;
@@ -110,13 +113,14 @@ pub(super) fn starts(backup_dir: &BackupDirectory, manifest: &Manifest) -> Resul
     Ok(Some(starts))
 }
 
-/// The archive's folder. One that is not there is not mounted, and no archive without logs.
+/// Opens the archive directory. A missing directory is treated as not mounted, rather than as an empty
+/// archive.
 pub(super) fn archive_disk(path: &Path) -> Result<RealDisk, BackupError> {
     fs::read_dir(path).map(drop).map_err(file_error(path))?;
     Ok(RealDisk::shared(path))
 }
 
-/// The last backup from before a moment.
+/// Returns the latest backup taken before the target time.
 pub(super) fn backup_before(backup_dir: &BackupDirectory, target: &RestorePoint) -> Result<String, BackupError> {
     let (mut any_has_log_times, names) = (false, backup_dir.backups()?);
     if names.is_empty() {
@@ -142,14 +146,14 @@ pub(super) fn backup_before(backup_dir: &BackupDirectory, target: &RestorePoint)
     }))
 }
 
-/// One group's part: which files, and up to which entry.
+/// The part of one group's log to replay: its files and its last entry.
 struct GroupLogRange {
     start: LogStart,
     through: u64,
     files: Vec<LogRange>,
 }
 
-/// The archived logs from a backup up to a moment.
+/// The archived logs from a backup up to the target time.
 pub(super) struct ArchivedLogs {
     disk: Arc<dyn Disk>,
     cluster: u128,
@@ -195,7 +199,7 @@ pub(super) fn verify_file(
 }
 
 impl ArchivedLogs {
-    /// Finds what belongs to the moment in each log, if all of it is there.
+    /// Finds the part of each log up to the target time, and checks that it is complete.
     pub(super) fn open(backup_dir: &BackupDirectory, manifest: &Manifest, target: &RestorePoint) -> Result<Self, BackupError> {
         let starts = starts(backup_dir, manifest)?.ok_or_else(|| {
             reject("this backup can be restored as it is only: leave --until out, or take one after `fen cluster upgrade`")
@@ -254,7 +258,7 @@ impl ArchivedLogs {
         let included_files = files.iter().take_while(is_fully_included).count();
         let mut through = files[..included_files].last().map_or(start.index, |file| file.last);
         if let Some(file) = files.get(included_files) {
-            // The moment is within this one.
+            // The target time falls within this file.
             for entry in self.read(group, file)?.iter().filter(|entry| entry.position.index > start.index) {
                 let time =
                     entry.entry_batch().map_or(0, |entry_batch| log_time_of(GroupId(group), &entry_batch));
@@ -272,7 +276,7 @@ impl ArchivedLogs {
         Ok(log_archive::read(&*self.disk, self.owner(group), file)?.entries)
     }
 
-    /// What a group's machine is to apply, file by file.
+    /// Returns the entry batches for a group's state machine, one list per file.
     fn entry_batches(&self, group: u32) -> impl Iterator<Item = Result<Vec<(LogPosition, EntryBatch)>, BackupError>> {
         let part = self.parts.get(&group);
         part.into_iter().flat_map(|part| part.files.iter().map(move |file| (part, file))).map(
@@ -295,7 +299,7 @@ impl ArchivedLogs {
         )
     }
 
-    /// The directory as it was at the moment.
+    /// Returns the cluster directory as of the target time.
     pub(super) fn directory(&self, stored: DirectoryBackup) -> Result<DirectoryBackup, BackupError> {
         let shards: Vec<u32> = stored.directory().shards.iter().map(|shard| shard.group).collect();
         let log: Vec<_> = self.entry_batches(0).collect::<Result<Vec<_>, _>>()?.concat();
@@ -309,7 +313,7 @@ impl ArchivedLogs {
         Ok(stored)
     }
 
-    /// How much is to be applied for a group.
+    /// Returns the number of log bytes to replay for a group.
     pub(super) fn bytes(&self, group: u32) -> u64 {
         self.parts.get(&group).map_or(0, |part| part.files.iter().map(|file| file.bytes).sum())
     }
@@ -331,7 +335,8 @@ impl ArchivedLogs {
         Ok(())
     }
 
-    /// Applies a shard's log to the books in a vault, but for the commands that are listed, and puts the outcome in force there under another mark.
+    /// Replays a shard's log onto the ledger in its directory, skipping the listed commands, and checkpoints
+    /// the result there under a new mark.
     pub(super) fn apply(
         &self,
         group: u32,
@@ -340,7 +345,7 @@ impl ArchivedLogs {
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<(), BackupError> {
         let replay_error = |error: io::Error| reject(format!("shard {group}: its log cannot be applied: {error}"));
-        // Without threads: when this returns, nobody holds the folder any more.
+        // Use no threads, so that nothing holds the directory open when this returns.
         let executor = Executor::Tasks(Arc::new(NoDelay));
         let (supported_behaviour, disk_space) = (Release::CURRENT.behaviour, DiskSpace::default());
         let failures = ShardFailures::default();
@@ -350,7 +355,7 @@ impl ArchivedLogs {
             let machine = ShardMachine::open(group, supported_behaviour, executor.clone(), shard_dir.clone(), &disk_space);
             let mut machine = machine.map_err(replay_error)?.with_failures(failures.clone());
             let applied = self.apply_to(&mut machine, group, on_progress);
-            // The cluster listed it later than at that moment, or never came to that.
+            // The cluster listed this failure after the target time, or never got that far.
             match failures.failed().filter(FailedCommand::can_be_skipped) {
                 Some(failed) if !skipped.contains(&failed) => skipped.push(failed),
                 Some(_) | None => {
@@ -368,7 +373,7 @@ impl ArchivedLogs {
     }
 }
 
-/// Nobody waits for anybody.
+/// A latency model without any delay.
 struct NoDelay;
 
 impl LatencyModel for NoDelay {
@@ -377,7 +382,8 @@ impl LatencyModel for NoDelay {
     }
 }
 
-/// Removes what an earlier restore up to some moment has left: another moment has other history.
+/// Removes the shards left by an earlier point-in-time restore, since a different target time gives a
+/// different history.
 pub(super) fn clear(data: &Path) -> Result<(), BackupError> {
     let shards = data.join("shards");
     match fs::remove_dir_all(&shards) {

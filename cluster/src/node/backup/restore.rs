@@ -1,11 +1,12 @@
-//! Founds a new cluster from a backup, before its nodes are started.
+//! Bootstraps a new cluster from a backup, before its nodes are started.
 //!
-//! Every node gets the same books for each shard that it holds, with a log in which nothing lies behind them but the
-//! group's founding: so they start as members that have all there is. What was on its way between shards goes on from
-//! there, as after any start.
+//! Each node gets the same ledger for every shard that it hosts, and a log that contains only the group's
+//! bootstrap entry, so all replicas start fully caught up. In-flight cross-shard transfers resume from there,
+//! as after any restart.
 //!
-//! **Invariants.** A folder that holds a node's data is never written into. One that holds half a restored backup says so
-//! when a node is started on it, and may be restored into again. Every page and every segment is held against its hash.
+//! **Invariants.** A directory that contains a node's data is never overwritten. A partially restored
+//! directory is reported when a node is started on it, and can be restored into again. Every page and segment
+//! is verified against its hash.
 
 use super::point_in_time::{self, ArchivedLogs, RestorePoint};
 use super::{BackupError, ProgressCallback, BackupDirectory, Manifest, Progress, file_error, peers};
@@ -28,29 +29,29 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
-/// Lies among a node's data while a backup is restored there.
+/// Marker file that exists in a node's data directory while a restore is in progress.
 const RESTORE_MARKER: &str = "RESTORING";
 
-/// What was done.
+/// The result of a restore.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Restored {
     /// The backup's name.
     pub backup: String,
-    /// The cluster that it was taken of.
+    /// The cluster from which the backup was taken.
     pub from_cluster: String,
-    /// How many shards there are.
+    /// The number of shards.
     pub shards: usize,
     /// The nodes whose data was written.
     pub nodes: Vec<u64>,
 }
 
-/// Whether a node's data is half a restored backup.
+/// Returns whether a node's data directory contains an incomplete restore.
 pub fn is_partially_restored(disk: &dyn Disk) -> bool {
     disk.open(Path::new(RESTORE_MARKER)).is_ok()
 }
 
-/// Writes the data of the nodes with these configurations, which are all of the new cluster: of all of them, or of one.
-/// `backup` is a name in the folder; without one it is the last.
+/// Restores the data of all nodes, or of `only` one. `configs` must list every node of the new cluster.
+/// `backup` names a backup in the directory and defaults to the latest.
 pub fn restore(
     backup_dir: impl Into<BackupDirectory>,
     backup: Option<&str>,
@@ -61,7 +62,8 @@ pub fn restore(
     restore_all(&backup_dir.into(), (backup, None, None), configs, only, on_progress)
 }
 
-/// A standby site with this name, which goes on from the backup with what comes into the log archive of the same cluster.
+/// Restores a standby site with the given name, which continues from the backup by following the same
+/// cluster's log archive.
 pub fn restore_standby(
     backup_dir: impl Into<BackupDirectory>,
     (backup, site, archive): (Option<&str>, &str, &Path),
@@ -72,7 +74,8 @@ pub fn restore_standby(
     restore_all(&backup_dir.into(), (backup, None, Some((site, archive))), configs, only, on_progress)
 }
 
-/// The same, brought to a moment after the backup by the archived logs. Without a name it is the last backup from before.
+/// Restores to a point in time after the backup by replaying the archived logs. Without a name, uses the
+/// latest backup before that time.
 pub fn restore_until(
     backup_dir: impl Into<BackupDirectory>,
     (backup, target): (Option<&str>, &RestorePoint),
@@ -83,7 +86,7 @@ pub fn restore_until(
     restore_all(&backup_dir.into(), (backup, Some(target), None), configs, only, on_progress)
 }
 
-/// As whose standby a cluster begins, if as one: its site's name, and the archive that it follows.
+/// Builds the initial standby state of a cluster from its site name and the archive that it follows.
 fn standby(
     backup_dir: &BackupDirectory,
     manifest: &Manifest,
@@ -157,7 +160,7 @@ fn restore_all(
     })
 }
 
-/// The new cluster's nodes, if they can be one.
+/// Validates that the configurations form one new cluster and returns its nodes.
 fn nodes(configs: &[Config], manifest: &Manifest) -> Result<BTreeMap<u64, NodeEntry>, BackupError> {
     let reject = |reason: String| Err(BackupError::Rejected(reason));
     let entry = |config: &Config| {
@@ -187,11 +190,11 @@ fn nodes(configs: &[Config], manifest: &Manifest) -> Result<BTreeMap<u64, NodeEn
 struct RestoreJob<'a> {
     backup_dir: &'a BackupDirectory,
     configs: &'a [Config],
-    /// What is applied behind the backup.
+    /// The archived logs to replay after the backup.
     logs: Option<&'a ArchivedLogs>,
-    /// Commands that the cluster passed over, by shard.
+    /// Commands that the cluster skipped, by shard.
     skipped_commands: BTreeMap<u32, Vec<FailedCommand>>,
-    /// Behind which entry of its log each shard is followed, if it is.
+    /// For a standby, the log index of each shard after which it starts following.
     positions: BTreeMap<u32, u64>,
     on_progress: &'a ProgressCallback<'a>,
     progress: Progress,
@@ -237,7 +240,7 @@ impl RestoreJob<'_> {
                 BackupError::File { path, source } if Path::new(&path) == base => {
                     file_error(&data.join(&base))(source)
                 }
-                // Also a file of the backup, which is named already.
+                // This includes errors in backup files, which already name their path.
                 BackupError::File { .. }
                 | BackupError::Corrupt(_)
                 | BackupError::Rejected(_)
@@ -253,7 +256,7 @@ impl RestoreJob<'_> {
         peers(&self.configs.iter().filter(|config| nodes.contains(&config.node)).collect::<Vec<_>>())
     }
 
-    /// Writes one shard's books into a folder of their own, and puts them in force.
+    /// Writes one shard's ledger into its own directory and activates it.
     fn restore_shard(
         &mut self,
         disk: &Arc<dyn Disk>,
@@ -268,7 +271,7 @@ impl RestoreJob<'_> {
         for segment in &contents.segments {
             let path = self.backup_dir.segment(&file_name(segment.number, &segment.hash));
             let bytes = self.backup_dir.read(&path)?;
-            // Refused where the bytes are not those of the hash.
+            // Fails if the bytes do not match the hash.
             let installed = journal.install_segment(segment.number, &segment.hash, &bytes);
             installed.map_err(|error| BackupError::Rejected(format!("{}: {error}", path.display())))?;
             self.report_progress(segment.size);
@@ -289,7 +292,7 @@ impl RestoreJob<'_> {
             draft.put(page.id, &bytes).map_err(|error| io_error(io::Error::other(error)))?;
             self.report_progress(PAGE_BYTES as u64);
         }
-        // The books are the new shard's own, and its log begins behind them.
+        // The ledger now belongs to the new shard, whose log starts after it.
         let bootstrap_mark = SnapshotMark::bootstrap(members).map_err(io_error)?;
         let mut header = contents.header.to_vec();
         if self.logs.is_none() {

@@ -1,7 +1,8 @@
-//! Finds the files of a folder's backups that have rotted or are gone.
+//! Finds corrupt or missing files in a backup directory.
 //!
-//! Each backup sees that all files are there, and reads a seventh of them. What was found damaged is read again each time, until it is
-//! mended or no backup needs it: so the nightly job does not pass again by itself.
+//! Each backup checks that all files exist and verifies a seventh of them. A file found corrupt is verified
+//! again on every run until it is repaired or no backup needs it, so the nightly job keeps failing until
+//! then.
 
 use super::{BackupError, BackupDirectory, ShardPart, hash_of, write_atomically};
 use crate::shard::snapshot::Contents;
@@ -11,10 +12,11 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The names of the files that were found damaged last, one a line.
+/// The file that lists the files last found corrupt, one per line.
 const CORRUPT_LIST_FILE: &str = "DAMAGED";
 
-/// Which files of a folder are read this time: all of them within a week of nightly backups, or all at once.
+/// The files to verify in this run: a daily share that covers all files in a week of nightly backups, or all
+/// at once.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum VerificationScope {
     All,
@@ -29,7 +31,8 @@ impl VerificationScope {
         Self::Daily(seconds / 86_400 % Self::DAYS)
     }
 
-    /// Names are hashes, and fall on all days alike.
+    /// Returns whether a file is verified in this run. Names are hashes, so they are spread evenly over the
+    /// days.
     pub(super) fn includes(self, path: &Path) -> bool {
         match self {
             Self::All => true,
@@ -43,7 +46,8 @@ impl VerificationScope {
 }
 
 impl BackupDirectory {
-    /// Files of all backups that are gone, or not what their names say; the latter of those whose turn it is.
+    /// Returns the files of all backups that are missing or do not match their hash. Hashes are checked only
+    /// for the files due in this run.
     pub(super) fn corrupt_files(&self, scope: VerificationScope) -> Result<Vec<PathBuf>, BackupError> {
         let list = self.path.join(CORRUPT_LIST_FILE);
         let previously_corrupt = fs::read_to_string(&list).unwrap_or_default();
@@ -62,16 +66,16 @@ impl BackupDirectory {
         Ok(corrupt_files)
     }
 
-    /// The files that the backups need, and the backups' own files that are damaged.
+    /// Returns the files that the backups need, and the manifests that are corrupt.
     fn referenced_files(&self) -> Result<(BTreeSet<PathBuf>, Vec<PathBuf>), BackupError> {
         let (mut referenced_files, mut corrupt_files) = (BTreeSet::new(), Vec::new());
         for backup in self.backups()? {
             let manifest = match self.read_manifest(&backup) {
                 Ok(manifest) => manifest,
-                // One of a later release.
+                // A backup from a later release.
                 Err(BackupError::Rejected(_)) => continue,
                 Err(_invalid) => {
-                    // Somebody else's `.json` is no backup.
+                    // An unrelated `.json` file is not a backup.
                     corrupt_files.extend(is_manifest_name(&backup).then(|| self.path.join(backup)));
                     continue;
                 }
@@ -81,7 +85,7 @@ impl BackupDirectory {
                 if !referenced_files.insert(self.contents(&contents)) {
                     continue;
                 }
-                // What a damaged list names, nobody knows; that it is damaged is told.
+                // The files in a corrupt list are unknown, but the list itself is reported as corrupt.
                 let listed =
                     self.read_contents(&contents).ok().and_then(|listed| Contents::decode(listed.into()));
                 let Some(listed) = listed else { continue };
@@ -96,7 +100,7 @@ impl BackupDirectory {
     fn matches_hash(&self, path: &Path) -> bool {
         let (name, bytes) = match (Self::name(path), self.read(path)) {
             (name, Ok(bytes)) => (name, bytes),
-            // Under a key that others have.
+            // The file is encrypted with a key that was not supplied.
             (_, Err(BackupError::Rejected(reason))) => return reason.contains(keys::UNKNOWN_KEY_ERROR),
             (_, Err(_)) => return false,
         };
@@ -107,7 +111,7 @@ impl BackupDirectory {
     }
 }
 
-/// Whether it ends with a time and a hash.
+/// Returns whether a name ends with a timestamp and a hash.
 fn is_manifest_name(name: &str) -> bool {
     name.rsplit_once("Z-").is_some_and(|(_, end)| end.len() == 16 + ".json".len())
 }

@@ -1,4 +1,5 @@
-//! Which moments a folder of backups and a log archive restore to, and which of the archive's files no backup needs.
+//! Determines the points in time that a backup directory and a log archive can restore, and which archive
+//! files no backup needs.
 
 use super::point_in_time::{ArchivedLog, RestorePoint, LogStart, archive_disk, starts, verify_file};
 use super::{BackupError, BackupDirectory};
@@ -9,20 +10,20 @@ use fen_store::log_archive::{LogOwner, LogRange};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-/// What there is.
+/// The restorable time ranges and the size of the archive.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct RestorableSpan {
-    /// From when to when any moment can be restored, in nanoseconds since 1970, the earliest first.
+    /// The ranges within which any point in time can be restored, in nanoseconds since 1970, earliest first.
     pub ranges: Vec<(u64, u64)>,
-    /// The archive's files.
+    /// The number of archive files.
     pub files: u64,
-    /// Their bytes.
+    /// Their total size.
     pub bytes: u64,
-    /// Of those, files older than every backup.
+    /// The number of archive files older than every backup.
     pub old_files: u64,
-    /// Their bytes.
+    /// The total size of those old files.
     pub old_bytes: u64,
-    /// Files that cannot be read, and why.
+    /// Unreadable files, with the reasons.
     pub corrupt: Vec<String>,
     /// The groups whose log no longer continues the archive.
     pub diverged: Vec<u32>,
@@ -65,11 +66,11 @@ impl Verifier {
     }
 }
 
-/// Looks at the backups in `folder` of the cluster that was backed up last, and at its archive; with `removes`, files that are older than
-/// every backup go.
+/// Inspects the backups in `backup_dir` that belong to the most recently backed-up cluster, and that
+/// cluster's archive. With `prune`, deletes the files that are older than every backup.
 ///
 /// # Errors
-/// A file cannot be read, or there is no backup that an archive could bring forward.
+/// Returns an error if a file cannot be read or no backup can be rolled forward from an archive.
 pub fn span(backup_dir: impl Into<BackupDirectory>, archive: &Path, prune: bool) -> Result<RestorableSpan, BackupError> {
     let backup_dir: BackupDirectory = backup_dir.into();
     let mut manifests = Vec::new();
@@ -129,7 +130,7 @@ pub fn span(backup_dir: impl Into<BackupDirectory>, archive: &Path, prune: bool)
 }
 
 impl RestorableSpan {
-    /// One backup more, later than those before, which reaches from here to there.
+    /// Adds the restorable range of a backup, which must be later than those already added.
     fn add(&mut self, (from, until): (u64, u64)) {
         match self.ranges.last_mut() {
             Some(last) if from <= last.1 => last.1 = last.1.max(until),
@@ -137,7 +138,7 @@ impl RestorableSpan {
         }
     }
 
-    /// For people: from when to when.
+    /// Returns the ranges formatted for display.
     pub fn formatted_ranges(&self) -> Vec<(String, String)> {
         let format_range = |(from, until): &(u64, u64)| (RestorePoint::format_time(*from), RestorePoint::format_time(*until));
         self.ranges.iter().map(format_range).collect()

@@ -1,4 +1,4 @@
-//! The bytes of snapshots and backups, held against those of released versions: `compat/README.md`.
+//! Checks the bytes of snapshots and backups against those of released versions. See `compat/README.md`.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -11,7 +11,7 @@ use fen_net::{INITIAL_BEHAVIOUR, NodeId, Release};
 use fen_raft::{Checkpoint, SnapshotMark, Peer, StateMachine as _};
 use zerocopy::IntoBytes as _;
 
-/// What a small shard gives to another member, or to a backup, where the cluster goes by these rules.
+/// Returns the snapshot that a small shard sends to another replica or a backup under this behaviour version.
 fn snapshot(behaviour: u16) -> Vec<u8> {
     let mut machine = machine();
     if behaviour > INITIAL_BEHAVIOUR {

@@ -1,10 +1,12 @@
-//! Copies the logs of a node's groups into the archive: a task beside everything else, for which nobody waits.
+//! A background task that copies the logs of a node's groups into the archive. Nothing waits for it.
 //!
-//! **Who writes.** The leader, as soon as a file is whole; any other member, when the leader has not for [`OVERDUE`] windows: its archive
-//! may be away, or it may not know of any. Nobody has to be told: a file's place and bytes follow from the log.
+//! **Writers.** The leader writes each file as soon as it is complete. Any other replica writes once the
+//! leader has not for [`OVERDUE_WINDOWS`] windows, since the leader's archive may be unavailable or not
+//! configured. No coordination is needed, because a file's path and contents depend only on the log.
 //!
-//! **Invariants.** It keeps nothing that is not in the log or the archive, so it begins anew after every start and every election. What
-//! fails is noted, counted, and tried again in the next round; logs are kept meanwhile, up to their limit.
+//! **Invariants.** The archiver has no state outside the log and the archive, so it starts afresh after every
+//! restart and election. Failures are recorded, counted and retried in the next round. Logs are retained in
+//! the meantime, up to their limit.
 
 use super::chain::digest;
 use super::continuity::{self, ArchiveEnd, Continuity};
@@ -33,79 +35,80 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Between two rounds.
+/// The interval between rounds.
 const ROUND_INTERVAL: Duration = Duration::from_secs(1);
-/// After so many windows others write what the leader does not.
+/// The number of windows after which other replicas write what the leader has not.
 const OVERDUE_WINDOWS: u64 = 3;
-/// After so many a leader whose log begins too late goes on without what is missing: nobody else has it either.
+/// The number of windows after which a leader whose log starts too late skips the missing entries, because no
+/// other replica has them either.
 const GAP_TIMEOUT_WINDOWS: u64 = 10;
-/// A disk of which less than this part is free keeps no log for the archive.
+/// No log is retained for the archive when the free fraction of the disk is below one in this many.
 const FREE_SPACE_DIVISOR: u64 = 20;
-/// How long the entry that ends a quiet window may take.
+/// The timeout for the entry that closes an idle window.
 const IDLE_ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How the archive of one group stands, as this node knows it.
+/// The status of one group's archive as seen by this node.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct ArchiveStatus {
-    /// Since when something is not archived that was done; none where everything is.
+    /// The time since which applied changes have been unarchived, or `None` if all are archived.
     lagging_since: Option<Instant>,
-    /// Why the last round failed; empty where it did not.
+    /// The error of the last round, or empty if it succeeded.
     pub(crate) error: String,
     /// Whether the archive holds a different history than the log.
     pub(crate) is_diverged: bool,
 }
 
 impl ArchiveStatus {
-    /// How far the archive is behind: what a lost site would cost.
+    /// Returns the archive's lag, which is the data loss window if the site is lost.
     pub(crate) fn lag(&self) -> Duration {
         self.lagging_since.map_or(Duration::ZERO, |lagging_since| lagging_since.elapsed())
     }
 }
 
-/// What is known of one group's archive.
+/// The archiver's state for one group.
 #[derive(Default)]
 struct GroupArchiveState {
-    /// In which term the archive was looked at last, and when.
+    /// The term and time of the last check of the archive.
     last_check: Option<(u64, Instant)>,
     position: ArchivePosition,
-    /// Whether the archive up to `reached` was compared with this node's log, and matches it.
+    /// Whether the archive up to `position` was compared with this node's log, and matches it.
     is_verified: bool,
     /// Whether the last comparison found a different history.
     is_diverged: bool,
     /// The digest of the entry before `reached.next`, if known.
     previous: Option<NonZeroU64>,
-    /// Since when nobody has noted anything new.
+    /// The time since which no replica has recorded progress.
     stalled_since: Option<Instant>,
-    /// Whether the archive has anything of it.
+    /// Whether the archive contains any of the group's log.
     has_files: bool,
-    /// Since when the node's log begins behind what is archived.
+    /// The time since which the node's log has started after the end of the archive.
     gap_since: Option<Instant>,
-    /// The last entry of the log, and since when it is.
+    /// The last log entry and when it was first seen.
     last_entry: Option<(u64, Instant)>,
-    /// The first entry that did something and is not archived, and since when it is known.
+    /// The first unarchived entry that is not idle, and when it was first seen.
     first_unarchived: Option<(u64, Instant)>,
-    /// Since when every round has failed.
+    /// The time since which every round has failed.
     failing_since: Option<Instant>,
     status: ArchiveStatus,
 }
 
-/// Keeps the moment at which something was first seen.
+/// Pairs an index with the time at which it was first seen.
 fn first_seen(position: u64, previous: Option<(u64, Instant)>) -> (u64, Instant) {
     previous.filter(|(index, _)| *index == position).unwrap_or_else(|| (position, Instant::now()))
 }
 
-/// See the module. Cheap to clone.
+/// The archiver of a node's logs. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Archiver {
     disk: Arc<dyn Disk>,
     executor: Executor,
     cluster: u128,
     router: Router,
-    /// The node's own folder, on the disk that its log fills.
+    /// The node's data directory, on the disk that holds its log.
     data: PathBuf,
-    /// The archive's, for people.
+    /// The archive directory, for display.
     directory: PathBuf,
-    /// In nanoseconds.
+    /// The window length in nanoseconds.
     window: u64,
     statuses: Arc<Mutex<BTreeMap<u32, ArchiveStatus>>>,
 }
@@ -122,12 +125,12 @@ impl Archiver {
         Self { disk, executor, cluster, router, data, directory, window, statuses }
     }
 
-    /// How the archives of this node's groups stand.
+    /// Returns the archive status of each of this node's groups.
     pub(crate) fn statuses(&self) -> BTreeMap<u32, ArchiveStatus> {
         self.statuses.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Works until the node stops.
+    /// Runs until the node stops.
     pub(crate) async fn run(self) {
         let mut states: BTreeMap<u32, GroupArchiveState> = BTreeMap::new();
         loop {
@@ -135,7 +138,8 @@ impl Archiver {
             let proposers = self.router.proposers();
             let directory = self.router.directory_group();
             if !self.router.uses_log_time() {
-                // Such logs restore to backups only: nothing is kept for an archive that cannot be used.
+                // Logs without log time cannot be used for point-in-time recovery, so retain nothing for the
+                // archive.
                 directory.iter().for_each(release_log);
                 for proposer in &proposers {
                     release_log(proposer.group());
@@ -155,7 +159,8 @@ impl Archiver {
 
     async fn archive_group<M: StateMachine>(&self, mut state: GroupArchiveState, group: &ReplicationGroup<M>) -> (u32, GroupArchiveState) {
         if self.is_low_on_space() {
-            // Payments go before the archive: the next cut of the log takes what the group itself does not need.
+            // Payments take priority over the archive: let the next purge remove whatever the group itself
+            // does not need.
             release_log(group);
         }
         let error = self.run_round(&mut state, group).await.err().unwrap_or_default();
@@ -171,16 +176,16 @@ impl Archiver {
         }
         state.failing_since = (!error.is_empty()).then(|| state.failing_since.unwrap_or_else(Instant::now));
         let unarchived_since = state.first_unarchived.map(|(_, since)| since);
-        // Who does not write sees only whether others do.
+        // A replica that does not write can only observe whether others make progress.
         let others_stalled_since = state.stalled_since.filter(|since| since.elapsed() > self.windows(OVERDUE_WINDOWS));
         let since = if group.status().is_leader { unarchived_since } else { others_stalled_since };
-        // Where the archive cannot even be looked at, nobody knows what it lacks.
+        // If the archive cannot even be read, its lag is unknown.
         state.status =
             ArchiveStatus { lagging_since: since.or(state.failing_since), error, is_diverged: state.is_diverged };
         (group.id().0, state)
     }
 
-    /// Whether so little of the node's disk is free that no log can be kept for the archive's sake.
+    /// Returns whether the node's disk is too full to retain any log for the archive.
     fn is_low_on_space(&self) -> bool {
         let stats = rustix::fs::statvfs(&self.data);
         stats.is_ok_and(|disk| disk.f_bavail.saturating_mul(FREE_SPACE_DIVISOR) < disk.f_blocks)
@@ -190,7 +195,7 @@ impl Archiver {
         Duration::from_nanos(self.window.saturating_mul(count))
     }
 
-    /// One round for one group; in words, why it failed.
+    /// Runs one round for one group. Returns an error message on failure.
     async fn run_round<M: StateMachine>(&self, state: &mut GroupArchiveState, group: &ReplicationGroup<M>) -> Result<(), String> {
         let status = group.status();
         // The leader checks in every round: a clone of the cluster may be writing to the same archive.
@@ -217,11 +222,12 @@ impl Archiver {
         if let Some(released) = state.position.next.checked_sub(2) {
             group.mark_archived(released);
         }
-        // A log that stands still gets an entry that ends the last file, and by which others see that nothing is missing.
+        // An idle log gets an entry that closes the last file and shows readers that nothing is missing.
         if status.is_leader && state.last_entry.is_none_or(|(_, since)| since.elapsed() >= self.windows(1)) {
-            // Where the group commits nothing, or another node has come to lead it, the archive is none the worse: the next round asks again.
+            // If the group cannot commit or leadership has moved, the archive is unharmed and the next round
+            // retries.
             drop(tokio::time::timeout(IDLE_ENTRY_TIMEOUT, self.propose_idle_entry(group.id())).await);
-            // At once: a standby follows no further than the quietest log is known.
+            // Write immediately: a standby can only advance as far as the least active log is known.
             self.write_files(state, group).await?;
         }
         Ok(())
@@ -269,7 +275,7 @@ impl Archiver {
         LogOwner { cluster: self.cluster, group: group.0 }
     }
 
-    /// How far the archive is, by this node and others.
+    /// Reads the archive's position, which this or another node may have advanced.
     async fn refresh_position(&self, state: &mut GroupArchiveState, group: GroupId) -> Result<(), String> {
         let (disk, owner, has_files) = (self.disk.clone(), self.owner(group), state.has_files);
         let directory = self.directory.display().to_string();
@@ -280,7 +286,7 @@ impl Archiver {
             if recorded.is_some() || has_files {
                 return Ok(recorded);
             }
-            // Its note is lost: the files say where the log goes on.
+            // The position file is lost, so derive the position from the log files.
             let last = Catalogue::open(&*disk, owner)?
                 .ranges()
                 .iter()
@@ -291,7 +297,7 @@ impl Archiver {
         let found = self.run_blocking(read_position).await?;
         state.has_files |= found.is_some();
         state.stalled_since.get_or_insert_with(Instant::now);
-        // An earlier leader's note may come late: what was true then is true now.
+        // A former leader's position may arrive late, but it is still valid.
         let is_newer = |found: &ArchivePosition| (found.next, found.time) > (state.position.next, state.position.time);
         if let Some(found) = found.filter(is_newer) {
             (state.position, state.gap_since, state.stalled_since) = (found, None, Some(Instant::now()));
@@ -300,7 +306,7 @@ impl Archiver {
         Ok(())
     }
 
-    /// Writes the files that are whole by now, and how far the log is known.
+    /// Writes the files that are complete, then the archive's position.
     async fn write_files<M: StateMachine>(
         &self,
         state: &mut GroupArchiveState,
@@ -343,7 +349,8 @@ impl Archiver {
         state.first_unarchived = first.map(|entry| first_seen(entry.position.index, state.first_unarchived));
     }
 
-    /// Finds the entry with which the next file begins. What this node's log lacks, another member's may have.
+    /// Finds the first entry of the next file. Entries missing from this node's log may still be on another
+    /// replica.
     fn check_for_gap<M: StateMachine>(&self, state: &mut GroupArchiveState, group: &ReplicationGroup<M>) -> Result<(), String> {
         let first_index = group.first_log_index();
         if first_index <= state.position.next {
@@ -384,7 +391,7 @@ impl Archiver {
             disk.create_dir(&bucket)
                 .map_err(|source| ArchiveError::Io { file: bucket.display().to_string(), source })?;
             files::put(&*disk, &path, &bytes, writer)?;
-            // Files that stay small do no harm: only what is not archived does.
+            // A failed merge is harmless: the entries are archived either way.
             if let Err(error) = merge_completed(&*disk, owner, &range, writer) {
                 tracing::warn!(group = group.0, fault = %error, "files of its log archive are not merged");
             }
@@ -398,7 +405,7 @@ impl Archiver {
         Ok(range)
     }
 
-    /// Work on the archive, which may be slow, or hang: only this task waits for it.
+    /// Runs archive I/O in the background. It may be slow or hang, and only this task waits for it.
     async fn run_blocking<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> Result<T, ArchiveError> + Send + 'static,
@@ -427,7 +434,7 @@ fn release_log<M: StateMachine>(group: &ReplicationGroup<M>) {
     }
 }
 
-/// What of an entry decides where files end.
+/// Returns the properties of an entry that determine file boundaries.
 fn entry_info(group: GroupId, entry: &CommittedEntry) -> EntryInfo {
     let is_idle = entry.entry_batch().is_none_or(|entry_batch| match group {
         GroupId::DIRECTORY => entry_batch.body.first() == Some(&IDLE),

@@ -1,33 +1,36 @@
-//! Where a file of the archive ends. It follows from the entries alone, so that every member ends files at the same places, whichever member
-//! wrote the ones before.
+//! Archive file boundaries. They depend only on the entries, so every replica ends files at the same indexes,
+//! whichever replica wrote the earlier ones.
 //!
 //! A file ends before the first entry that
-//! - is proposed in another window of time than the last one that did something: so what is done is archived soon; or
-//! - would make it longer than [`BYTES_MAX`]; or
-//! - has an index that is a multiple of [`ENTRIES`]: there files end and begin everywhere, wherever an archive was begun.
+//! - was proposed in a different time window from the last entry that was not idle, so that changes are
+//!   archived promptly; or
+//! - would make the file larger than [`BYTES_MAX`]; or
+//! - has an index that is a multiple of [`BLOCK_ENTRIES`], so that all replicas share these boundaries
+//!   wherever archiving started.
 //!
-//! A log in which nothing happens gets an entry a window that lets time pass. Such entries alone fill no file.
+//! An inactive log gets one idle entry per window, which only advances time. Idle entries alone never
+//! complete a file.
 
-/// The longest file, but for one with a single long entry.
+/// The maximum file size, except for a file with a single large entry.
 pub(super) const BYTES_MAX: u64 = 32 << 20;
-/// See the module.
+/// Files end at every index that is a multiple of this.
 pub(super) const BLOCK_ENTRIES: u64 = 4_096;
 
-/// What of an entry decides where files end.
+/// The properties of an entry that determine file boundaries.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct EntryInfo {
-    /// Its place.
+    /// The entry's log index.
     pub(super) index: u64,
-    /// The leader's clock when it was proposed; 0 where nobody looked at it.
+    /// The leader's clock when the entry was proposed, or 0 if the clock was not read.
     pub(super) timestamp: u64,
-    /// Its length.
+    /// The entry's length.
     pub(super) bytes: u64,
-    /// Whether it does nothing but let time pass.
+    /// Whether the entry only advances time.
     pub(super) is_idle: bool,
 }
 
-/// How many of these entries, which follow the last file, are the next one; `None` while that is not whole. `window` is in the unit of
-/// the entries' stamps.
+/// Given the entries after the last file, returns how many form the next file, or `None` if that is not
+/// complete yet. `window` is in the unit of the entries' timestamps.
 pub(super) fn next_file(entries: impl IntoIterator<Item = EntryInfo>, window: u64) -> Option<usize> {
     let (mut bytes, mut active_window) = (0, None);
     for (count, entry) in entries.into_iter().enumerate() {
@@ -48,7 +51,7 @@ pub(super) fn next_file(entries: impl IntoIterator<Item = EntryInfo>, window: u6
 mod tests {
     use super::*;
 
-    /// Entries from an index on, by their stamps and whether they are idle.
+    /// Builds entries from index `first` on, given their timestamps and idle flags.
     fn log(first: u64, timestamps: &[(u64, bool)]) -> Vec<EntryInfo> {
         let info = |(index, (timestamp, is_idle)): (u64, &(u64, bool))| EntryInfo {
             index,
@@ -59,7 +62,7 @@ mod tests {
         (first..).zip(timestamps).map(info).collect()
     }
 
-    /// The first entries of all files that are whole.
+    /// Returns the first index of every complete file.
     fn files(log: &[EntryInfo]) -> Vec<u64> {
         let (mut firsts, mut rest) = (Vec::new(), log);
         while let Some(count) = next_file(rest.iter().copied(), 10) {
@@ -76,7 +79,7 @@ mod tests {
         assert_eq!(files(&log(1, &[busy(1), busy(9), busy(12), busy(13)])), [1]);
         assert_eq!(files(&log(1, &[busy(1), idle(11), idle(21), busy(35), idle(41)])), [1, 2]);
         assert_eq!(files(&log(1, &[idle(1), idle(11), idle(21)])), [0; 0]);
-        // What bears no stamp, such as a new leader's first word, ends nothing.
+        // An entry without a timestamp, such as a new leader's first, does not end a file.
         assert_eq!(files(&log(1, &[busy(1), idle(0), busy(2), idle(11)])), [1]);
     }
 

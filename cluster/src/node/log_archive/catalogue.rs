@@ -1,8 +1,8 @@
-//! Which stretches of a group's log an archive has, and how far that log is known.
+//! The ranges of a group's log that an archive contains, and the position up to which the log is known.
 //!
-//! Stretches lie on shelves by their first entry. A shelf behind which another one was begun is full: what is on it stands in the
-//! catalogue, so that a search for a moment reads one file instead of the headers of thousands. The catalogue is never relied on:
-//! where it is missing or does not hold, the shelves are looked through.
+//! Range files are grouped into bucket directories by their first entry. A bucket is full once a later one
+//! exists. The catalogue lists the contents of full buckets, so a search by time reads one file instead of
+//! thousands of headers. It is only a cache: if it is missing or invalid, the buckets are scanned.
 
 use super::file_ops::{error_at, list, read_file, remove};
 use super::group_dir;
@@ -14,21 +14,21 @@ use std::path::{Path, PathBuf};
 
 const VERSION: u8 = 1;
 
-/// How far a group's log is known.
+/// The position up to which a group's log is archived.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct ArchivePosition {
-    /// The first entry that lies in no file.
+    /// The first entry that is not in any file.
     pub(crate) next: u64,
-    /// The latest log time of any entry so far: up to there nothing is missing. What follows the last file lets time pass and does
-    /// nothing else.
+    /// The latest log time of any entry so far; nothing before it is missing. Entries after the last file
+    /// only advance time.
     pub(crate) time: u64,
 }
 
-/// The stretches of one group, in the order of their first entries.
+/// The archived ranges of one group, ordered by first entry.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Catalogue {
     ranges: Vec<LogRange>,
-    /// Files that cannot be read, and why.
+    /// Error messages for the files that cannot be read.
     pub(crate) corrupt: Vec<String>,
 }
 
@@ -38,7 +38,7 @@ pub(super) fn checksum(bytes: &[u8]) -> [u8; 4] {
 }
 
 impl ArchivePosition {
-    /// As it was noted last; `None` where nothing was, or it does not hold.
+    /// Reads the last recorded position. Returns `None` if it is missing or invalid.
     pub(crate) fn read(disk: &dyn Disk, owner: LogOwner) -> Result<Option<Self>, ArchiveError> {
         let bytes = read_file(disk, &group_dir(owner).join("reached"))?;
         let fields: Option<(u64, u64)> = bytes.and_then(|bytes| cold::unpack(VERSION, &bytes, checksum));
@@ -51,18 +51,18 @@ impl ArchivePosition {
         self.next == next || (self.next < next && !has_read_files)
     }
 
-    /// Notes it for others.
+    /// Records the position for other nodes.
     pub(crate) fn write(self, disk: &dyn Disk, owner: LogOwner, writer: u64) -> Result<(), ArchiveError> {
         let bytes = cold::pack(VERSION, &(self.next, self.time), checksum);
         files::put(disk, &group_dir(owner).join("reached"), &bytes, writer)
     }
 }
 
-/// The stretches on full shelves, and the first shelf that is not.
+/// The first bucket that is not full, and the ranges in the full buckets.
 type FullBuckets = (u64, Vec<(u64, u64, u64, u64)>);
 
 impl Catalogue {
-    /// All that an archive has of a group; nothing, where it does not know it.
+    /// Lists all of a group's ranges in an archive. The result is empty for an unknown group.
     pub(crate) fn open(disk: &dyn Disk, owner: LogOwner) -> Result<Self, ArchiveError> {
         let directory = group_dir(owner);
         let stored = read_file(disk, &directory.join("catalogue"))?;
@@ -93,7 +93,7 @@ impl Catalogue {
         Ok(())
     }
 
-    /// Writes down what is on full shelves.
+    /// Writes the catalogue of the full buckets.
     pub(crate) fn write(&self, disk: &dyn Disk, owner: LogOwner, writer: u64) -> Result<(), ArchiveError> {
         let directory = group_dir(owner);
         let open_bucket = buckets(disk, &directory)?.iter().filter_map(|bucket| bucket.parse().ok()).max();
@@ -107,13 +107,13 @@ impl Catalogue {
         files::put(disk, &directory.join("catalogue"), &cold::pack(VERSION, &full, checksum), writer)
     }
 
-    /// All of them.
+    /// Returns all ranges.
     pub(crate) fn ranges(&self) -> &[LogRange] {
         &self.ranges
     }
 
-    /// The files that hold the log from this entry on, up to where one is missing. Where several have the same entries, the one that
-    /// reaches furthest counts.
+    /// Returns the files that hold the log from entry `first` up to the next gap. Of overlapping files, the
+    /// one that extends furthest is chosen.
     pub(crate) fn chain_from(&self, first: u64) -> Vec<LogRange> {
         let (mut chain, mut next): (Vec<LogRange>, u64) = (Vec::new(), first);
         let mut best: Option<LogRange> = None;
@@ -134,7 +134,7 @@ impl Catalogue {
         chain
     }
 
-    /// Removes the files whose last entry is before this one.
+    /// Removes the files whose last entry is before `first`.
     pub(crate) fn remove_before(
         &mut self,
         disk: &dyn Disk,
@@ -145,7 +145,7 @@ impl Catalogue {
         let (old, retained): (Vec<LogRange>, Vec<LogRange>) =
             self.ranges.iter().partition(|range| range.last < first);
         self.ranges = retained;
-        // Before the files go, so that the catalogue names none that is gone.
+        // Update the catalogue first, so that it never lists a deleted file.
         self.write(disk, owner, writer)?;
         for range in old {
             remove(disk, &path_of(owner, &range))?;
@@ -154,7 +154,7 @@ impl Catalogue {
     }
 }
 
-/// Where a stretch lies in an archive.
+/// Returns the path of a range's file in an archive.
 pub(crate) fn path_of(owner: LogOwner, range: &LogRange) -> PathBuf {
     group_dir(owner).join(files::directory_of(range.first)).join(range.name())
 }
@@ -176,7 +176,7 @@ pub(super) fn last_file(disk: &dyn Disk, owner: LogOwner) -> Result<Option<LogRa
     Ok(None)
 }
 
-/// The shelves of a group, in order.
+/// Returns a group's bucket names in order.
 fn buckets(disk: &dyn Disk, directory: &Path) -> Result<Vec<String>, ArchiveError> {
     Ok(list(disk, directory)?.into_iter().filter(|name| name.parse::<u64>().is_ok()).collect())
 }

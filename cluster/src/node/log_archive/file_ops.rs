@@ -1,17 +1,18 @@
-//! An archive's folder, where files come and go by the hands of others: what is not there is no fault.
+//! File operations on an archive directory that other processes also modify, so a missing file is not an
+//! error.
 
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError};
 use std::io;
 use std::path::Path;
 
-/// What is wrong with a file or folder.
+/// Returns a function that wraps an I/O error with the path.
 pub(super) fn error_at(path: &Path) -> impl FnOnce(io::Error) -> ArchiveError {
     let file = path.display().to_string();
     move |source| ArchiveError::Io { file, source }
 }
 
-/// A file's bytes, or `None` where there is none.
+/// Returns a file's contents, or `None` if it does not exist.
 pub(crate) fn read_file(disk: &dyn Disk, path: &Path) -> Result<Option<Vec<u8>>, ArchiveError> {
     match files::read(disk, path) {
         Err(ArchiveError::Io { source, .. }) if source.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -19,7 +20,7 @@ pub(crate) fn read_file(disk: &dyn Disk, path: &Path) -> Result<Option<Vec<u8>>,
     }
 }
 
-/// The names in a folder, or none where there is no such folder.
+/// Lists a directory. The list is empty if the directory does not exist.
 pub(crate) fn list(disk: &dyn Disk, directory: &Path) -> Result<Vec<String>, ArchiveError> {
     match disk.list(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
@@ -27,7 +28,7 @@ pub(crate) fn list(disk: &dyn Disk, directory: &Path) -> Result<Vec<String>, Arc
     }
 }
 
-/// Removes a file, unless somebody else has.
+/// Removes a file, unless it is already gone.
 pub(super) fn remove(disk: &dyn Disk, path: &Path) -> Result<(), ArchiveError> {
     match disk.remove(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),

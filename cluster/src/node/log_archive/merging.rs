@@ -1,11 +1,13 @@
-//! Makes one file of many small ones: a quiet log gets a file for each window in which something was done, thousands a day.
+//! Merges small files. A lightly used log gets a file for each window with activity, which is thousands per
+//! day.
 //!
-//! Files end at every place that is a multiple of [`ENTRIES`]. Behind such a place those before it are merged, and once a shelf is full, all
-//! on it, to files of up to [`BYTES_MAX`].
+//! Files end at every index that is a multiple of [`BLOCK_ENTRIES`]. At such a boundary the files before it
+//! are merged, and once a bucket is full all its files are, into files of up to [`BYTES_MAX`].
 //!
-//! **Invariants.** A merged file is there, whole and durable, before those that it replaces go; who was about to read one of them finds its
-//! entries there ([`read`]). Several nodes may merge the same, as a file's bytes follow from its name. A file that is damaged stays as it is,
-//! and so do its neighbours.
+//! **Invariants.** A merged file is complete and durable before the files that it replaces are removed, and a
+//! reader of one of those finds its entries in the merged file ([`read`]). Several nodes may perform the same
+//! merge, because a file's name determines its contents. A corrupt file and its neighbours are left
+//! unchanged.
 
 use super::chain::{Chain, LinkedEntries, digest};
 use super::file_ops::{read_file, remove};
@@ -14,7 +16,7 @@ use super::{Catalogue, from_archive_entry, group_dir, path_of};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError, Entry, LogOwner, LogRange, directory_of};
 
-/// Merges what the last file completes.
+/// Merges the block or bucket that the last file completes.
 pub(super) fn merge_completed(
     disk: &dyn Disk,
     owner: LogOwner,
@@ -49,7 +51,7 @@ pub(super) fn merge_completed(
     Ok(())
 }
 
-/// Files that follow each other and are no longer together than one may be; those that stay alone are left out.
+/// Groups consecutive files into runs that fit the maximum file size. Runs of a single file are omitted.
 fn runs(chain: &[LogRange]) -> Vec<&[LogRange]> {
     let (mut runs, mut start, mut bytes) = (Vec::new(), 0, 0);
     for (index, file) in chain.iter().enumerate() {
@@ -64,7 +66,8 @@ fn runs(chain: &[LogRange]) -> Vec<&[LogRange]> {
     runs
 }
 
-/// Writes one file with what these have; `None` where one of them is damaged, or was merged by somebody else meanwhile.
+/// Writes one file with the entries of `run`. Returns `None` if one of the files is corrupt or another node
+/// has merged it.
 fn merge(
     disk: &dyn Disk,
     owner: LogOwner,
@@ -92,7 +95,7 @@ fn merge(
                 if entries.is_empty() {
                     link = previous;
                 }
-                // Files of several writers may overlap where an archive was begun anew.
+                // Files from different writers may overlap if archiving was restarted.
                 entries.extend(decoded.into_iter().filter(|entry| entry.index >= next));
             }
             Err(error) => {
@@ -106,7 +109,7 @@ fn merge(
     Ok(Some(merged))
 }
 
-/// The entries of a file; where it was merged since it was looked up, out of the one that has them now.
+/// Reads a file's entries. If the file has been merged since it was listed, reads them from the merged file.
 pub(crate) fn read(disk: &dyn Disk, owner: LogOwner, file: &LogRange) -> Result<LinkedEntries, ArchiveError> {
     let path = path_of(owner, file);
     let (path, bytes) = if let Some(bytes) = read_file(disk, &path)? {
@@ -138,7 +141,7 @@ mod tests {
 
     const OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
 
-    /// Files of so many entries each, from `first` to before `end`, as a quiet log gets them.
+    /// Writes files of `each` entries for `first..end`, as a lightly used log would.
     fn write_files(disk: &MemoryDisk, (first, end): (u64, u64), each: usize) -> Vec<LogRange> {
         let indexes: Vec<u64> = (first..end).collect();
         let mut written = Vec::new();
@@ -164,7 +167,7 @@ mod tests {
     #[test]
     fn small_files_are_merged_and_stay_readable() {
         let disk = MemoryDisk::new();
-        // An archive that was begun in the middle of a block.
+        // An archive that was started in the middle of a block.
         let small = write_files(&disk, (4_000, 2 * BLOCK_ENTRIES), 700);
         merge_completed(&disk, OWNER, &small[2], 1).unwrap();
         assert_eq!(index_ranges(&disk).len(), small.len(), "not before a block is whole");

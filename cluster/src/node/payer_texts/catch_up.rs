@@ -1,7 +1,8 @@
-//! What payers wrote while a node was away: it asks the others what they have and what was erased, and does the same.
+//! Anti-entropy for payer texts: a node queries the others for their texts and erasures, and applies those
+//! that it missed while it was down.
 //!
-//! **Invariants.** What was erased anywhere is erased here, before anything is copied. Texts that came in between are asked for again
-//! at the next look. No payment depends on it, so a node that is silent is left until then.
+//! **Invariants.** Erasures from any node are applied before anything is copied. Texts that arrive in between
+//! are fetched in the next round. No payment depends on this, so an unresponsive node is skipped until then.
 
 use super::{ERASED, WITH_LOANS, CHUNK_BYTES_MAX, PLAIN, digest, parse_erased_range};
 use crate::peer_request::TextsRequest;
@@ -12,13 +13,13 @@ use fen_net::NodeId;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// Between two looks.
+/// The interval between rounds.
 const SYNC_INTERVAL: Duration = Duration::from_mins(1);
 
-/// A node that has just started hears its peers after so long.
+/// The delay before the first round, by which a newly started node has connected to its peers.
 const INITIAL_DELAY: Duration = Duration::from_secs(5);
 
-/// Catches up until the node stops.
+/// Synchronises with the other nodes until this node stops.
 pub(crate) async fn run(router: Router) {
     let mut delay = INITIAL_DELAY;
     loop {
@@ -34,7 +35,7 @@ pub(crate) async fn run(router: Router) {
     }
 }
 
-/// What is refused here will be refused again, and holds up nothing else.
+/// Ignores a rejection, which would recur on retry and must not block other work.
 fn ignore_rejection<T>(result: Result<T, ServeError>) -> Result<(), ServeError> {
     match result {
         Ok(_) | Err(ServeError::Rejected(_)) => Ok(()),
@@ -42,7 +43,7 @@ fn ignore_rejection<T>(result: Result<T, ServeError>) -> Result<(), ServeError> 
     }
 }
 
-/// Another node.
+/// A peer to synchronise with.
 struct SyncPeer<'a> {
     router: &'a Router,
     node: NodeId,
@@ -50,7 +51,7 @@ struct SyncPeer<'a> {
 }
 
 impl SyncPeer<'_> {
-    /// Does what was done there and not here.
+    /// Applies the peer's erasures and copies the texts that this node is missing.
     async fn sync(&self) -> Result<(), ServeError> {
         let local = self.local_names().await?;
         let local_digest = digest(&local);
@@ -83,7 +84,7 @@ impl SyncPeer<'_> {
         Ok(())
     }
 
-    /// What this node has.
+    /// Returns the names of this node's texts and tombstones.
     async fn local_names(&self) -> Result<BTreeSet<String>, ServeError> {
         let (mut local, mut after) = (BTreeSet::new(), String::new());
         loop {
@@ -95,7 +96,7 @@ impl SyncPeer<'_> {
         }
     }
 
-    /// Takes over the texts of a file, piece by piece.
+    /// Copies a file's texts chunk by chunk.
     async fn copy(&self, key: u128, has_loans: bool) -> Result<(), ServeError> {
         let mut offset = 0;
         loop {
@@ -103,7 +104,7 @@ impl SyncPeer<'_> {
             let query = wire::TextsQuery { key: records::halves(key), of_loans: false, offset, length };
             let response = self.router.request_texts(self.node, self.address, &TextsRequest::Read(query)).await?;
             let chunk: wire::TextsPiece = crate::peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
-            // It was erased there meanwhile.
+            // The peer has erased them in the meantime.
             if chunk.content.is_empty() {
                 return Ok(());
             }

@@ -1,4 +1,5 @@
-//! A shard is split off: the steps of `shard/books/split_order.rs` in their order, each after the one before is durable.
+//! Splits a shard by running the steps of `shard/books/split_order.rs` in order, each once the previous one
+//! is durable.
 //!
 //! ```text
 //! every member gets a copy of the parent's books (`node.rs`) ->
@@ -6,8 +7,9 @@
 //! the others get what is new in it and vote -> the child takes over -> the parent closes -> the directory moves the slots ->
 //! the parent goes on
 //! ```
-//! Customers who move wait from the second line on, for as long as it takes to copy what has changed since the first.
-//! If the first founder is lost before others have the copy, the parent goes on with its customers.
+//! Customers who move are blocked from the second line on, for as long as it takes to copy the changes since
+//! the first. If the child's first replica is lost before others have the copy, the parent resumes with its
+//! customers.
 
 use super::Round;
 use crate::peer_request::PeerRequest;
@@ -21,7 +23,7 @@ use fen_raft::GroupId;
 use zerocopy::IntoBytes;
 
 impl Round<'_> {
-    /// One or more steps of the shard split that is under way.
+    /// Runs one or more steps of the shard split in progress.
     pub(super) async fn advance_split(&mut self) {
         let Some(shard_split) = self.directory.shard_split.clone() else { return };
         let name = format!("shard {}", shard_split.shard.group);

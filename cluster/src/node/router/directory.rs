@@ -1,4 +1,4 @@
-//! Answers what the directory is asked, where this node leads it.
+//! Serves requests to the cluster directory when this node is its leader.
 
 use super::Router;
 use crate::peer_request::{PeerRequest, MembershipRequest};
@@ -22,7 +22,7 @@ use prost::Message;
 use std::sync::PoisonError;
 
 impl Router {
-    /// Serves a question to the directory, if this node leads it.
+    /// Serves a request to the cluster directory, if this node is its leader.
     pub(super) fn serve_directory(&self, request: PeerRequest) -> BoxFuture<'_, Result<Bytes, GroupError>> {
         self.handle_directory_request(request).boxed()
     }
@@ -30,10 +30,10 @@ impl Router {
     async fn handle_directory_request(&self, request: PeerRequest) -> Result<Bytes, GroupError> {
         let group = self.directory_group().ok_or(GroupError::NotLeader { leader: None })?;
         match request {
-            // What this release cannot read does not enter the log: there it would stop every node.
+            // Keep changes that this release cannot decode out of the log, where they would stop every node.
             PeerRequest::Change(change) => {
                 DirectoryChange::decode(&change).map_err(GroupError::Rejected)?;
-                // A change knows no time; what stands in its place is the entry's log time.
+                // A directory change has no timestamp of its own, so the field holds the entry's log time.
                 Ok(group.propose(EntryBatch { timestamp: self.clocks.next_log_time(), body: change }).await?.0)
             }
             PeerRequest::Batch(command) => {
@@ -87,7 +87,7 @@ impl Router {
                 Ok(Bytes::from(reply.encode_to_vec()))
             }
             PeerRequest::Plan => {
-                // Only the leader has a plan; asking for it finds out who that is.
+                // Only the leader has a plan. The read index confirms leadership or identifies the leader.
                 group.read_index().await?;
                 let directory = self.directory();
                 let steps = self.plan.lock().unwrap_or_else(PoisonError::into_inner).steps(&directory);
@@ -121,7 +121,7 @@ impl Router {
     }
 }
 
-/// Files of the registry that a query asks for.
+/// Lists the registry's files that match a query.
 fn list_files(batches: &Batches, query: &wire::BatchQuery) -> wire::BatchList {
     let is_match =
         |entry: &&BatchEntry| query.message_id.is_empty() || query.message_id == entry.file.message_id;
@@ -130,7 +130,7 @@ fn list_files(batches: &Batches, query: &wire::BatchQuery) -> wire::BatchList {
     wire::BatchList { entries: found.map(entry_message).collect(), business_date: None }
 }
 
-/// Standing instructions that a query asks for.
+/// Lists the standing instructions that match a query.
 fn list_standing(batches: &Batches, query: &wire::StandingQuery) -> wire::StandingList {
     let list_standing = batches.standing();
     let selection = if query.of_day { Which::OfDay } else { Which::All };

@@ -1,4 +1,5 @@
-//! Finds the directory's leader among its keepers, also from a node that does not hear who leads.
+//! Finds the directory leader among the directory's voters, even from a node that does not know the current
+//! leader.
 
 use super::{PEER_TIMEOUT, Router};
 use crate::peer_request::PeerRequest;
@@ -10,7 +11,8 @@ use fen_raft::{GroupError, GroupId, Peer};
 use tokio::time::Instant;
 
 impl Router {
-    /// As [`Self::serve_directory`]. A node whose disk is full or hangs does not hear who leads: then another keeper is named.
+    /// Like [`Self::serve_directory`], but redirects to another voter on timeout, because a node with a full
+    /// or hanging disk does not learn who the leader is.
     pub(super) async fn serve_directory_or_redirect(
         &self,
         request: &PeerRequest,
@@ -31,7 +33,7 @@ impl Router {
         Err(GroupError::NotLeader { leader: other.and_then(|node| Some((node, peer(node)?))) })
     }
 
-    /// Asks the directory on another node, and the one that it names as the leader.
+    /// Forwards a directory request to another node, and follows one redirect to the leader.
     pub(super) async fn forward_to_directory(
         &self,
         node: NodeId,
@@ -48,7 +50,7 @@ impl Router {
         }
     }
 
-    /// Asks a node something that concerns the directory's group.
+    /// Sends a request for the directory group to a specific node.
     pub(crate) async fn request_directory_node(
         &self,
         node: NodeId,

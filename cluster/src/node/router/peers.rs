@@ -1,4 +1,5 @@
-//! What goes between this node and its peers: questions, answers, and with each the latest log time that is known where it comes from.
+//! Requests and responses between this node and its peers. Each carries the latest log time known to its
+//! sender.
 
 use super::Router;
 use crate::peer_request::{self, PeerRequest};
@@ -18,31 +19,33 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A node first tries whether its groups can commit, which takes it a while where they cannot.
+/// Timeout for a node report. The node first checks whether its groups can commit, which is slow if they
+/// cannot.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Router {
-    /// Whether all nodes know of log times.
+    /// Returns whether all nodes support log times.
     pub(crate) fn uses_log_time(&self) -> bool {
         self.directory.borrow().behaviour >= log_time::SINCE
     }
 
-    /// Why a peer could not be reached last.
+    /// Returns the last connection error for a peer.
     pub(crate) fn last_error(&self, node: NodeId) -> Option<String> {
         self.links.peer_versions().last_error(node)
     }
 
-    /// Who was not taken for the node that it says it is, and why.
+    /// Returns the callers that failed this node's identity check, with the reasons.
     pub fn rejected_peers(&self) -> Vec<(u64, String)> {
         self.links.peer_versions().rejected_callers()
     }
 
-    /// Which peers refuse this node, and why.
+    /// Returns the peers that reject this node, with the reasons.
     pub(crate) fn rejections_by_peers(&self) -> Vec<(u64, String)> {
         self.links.peer_versions().rejections_by_peers()
     }
 
-    /// Why nothing comes of waiting for a group: so many of its members refuse this node that the others are no majority.
+    /// Returns an error if so many of a group's replicas reject this node that the rest cannot form a quorum,
+    /// so that retrying is pointless.
     pub(super) fn quorum_rejection(&self, group: GroupId) -> Option<ServeError> {
         let directory = self.directory();
         let replicas =
@@ -50,8 +53,9 @@ impl Router {
         no_quorum_message(replicas, &self.rejections_by_peers()).map(ServeError::Unavailable)
     }
 
-    /// Whether a node has room on its disk. It is asked to let time pass, which changes nothing: who has no room says so before anything else. Who is
-    /// silent is taken to have some.
+    /// Returns whether a node has free disk space. The probe is a clock pulse, which changes nothing and
+    /// which a node with a full disk rejects before any other check. An unresponsive node is assumed to have
+    /// space.
     pub(crate) async fn has_disk_space(&self, node: NodeId) -> bool {
         let directory = self.directory();
         let hosted = directory.shards.iter().find(|shard| shard.holders.contains(&node.0));
@@ -61,12 +65,12 @@ impl Router {
         !matches!(response, Err(ServeError::DiskFull(_)))
     }
 
-    /// A question for the way to a peer, which hears the latest log time that this node knows.
+    /// Encodes a request for a peer, with the latest log time known to this node.
     pub(crate) fn encode_request(&self, peer_request: &PeerRequest) -> Bytes {
         self.encode_request_for(peer_request, 0)
     }
 
-    /// The same for one that speaks this protocol.
+    /// Encodes a request in the same way for a peer that uses `protocol`.
     pub(super) fn encode_request_for(&self, peer_request: &PeerRequest, protocol: u16) -> Bytes {
         peer_request.encode_for(protocol, self.uses_log_time().then(|| self.clocks.log_time().latest()))
     }
@@ -79,7 +83,8 @@ impl Router {
         }
     }
 
-    /// How a node is and was; `None` where it answers, and is of a release that does not say.
+    /// Fetches a node's report of its current and past status. Returns `None` if the node's release does not
+    /// support reports.
     pub(crate) async fn report_of(
         &self,
         node: NodeId,
@@ -97,7 +102,7 @@ impl Router {
         }
     }
 
-    /// A peer's answer to such a question.
+    /// Decodes a peer's response to such a request, and merges its log time.
     pub(super) fn decode_response(&self, response: Bytes) -> Result<Bytes, ServeError> {
         let (log_time, response) = peer_request::take_time(response);
         self.clocks.log_time().observe(log_time.unwrap_or_default());
@@ -105,14 +110,14 @@ impl Router {
     }
 }
 
-/// In words, where the members that do not refuse this node are no majority.
+/// Returns an error message if the replicas that accept this node cannot form a quorum.
 fn no_quorum_message(replicas: &[u64], rejections: &[(u64, String)]) -> Option<String> {
     let rejecting: Vec<_> = rejections.iter().filter(|(peer, _)| replicas.contains(peer)).collect();
     let (peer, reason) = rejecting.first().filter(|_| rejecting.len() * 2 >= replicas.len())?;
     Some(format!("node {peer} refuses this node: {reason}"))
 }
 
-/// Whether a question has a step entered that follows from an entry of another shard's log.
+/// Returns whether a request submits a step that was caused by an entry in another shard's log.
 fn is_caused_by_another_shard(peer_request: &PeerRequest) -> bool {
     if let PeerRequest::OnBehalfOf(_, peer_request) = peer_request {
         return is_caused_by_another_shard(peer_request);
@@ -121,7 +126,7 @@ fn is_caused_by_another_shard(peer_request: &PeerRequest) -> bool {
 }
 
 impl ForwardHandler for Router {
-    /// For peers: answered here or not at all, so that no question goes round in circles.
+    /// Serves a peer's request locally and never forwards it, so that requests cannot loop.
     fn serve(
         &self,
         group: GroupId,
@@ -139,7 +144,8 @@ impl ForwardHandler for Router {
             };
             let response = match peer_request {
                 Err(reason) => Err(ServeError::Rejected(reason)),
-                // It follows from an entry of another log, whose time is not told: the asker has yet to hear that all nodes do.
+                // The step depends on an entry of another log but carries no log time: the sender has not yet
+                // learned that all nodes support log times.
                 Ok(peer_request)
                     if log_time.is_none() && is_caused_by_another_shard(&peer_request) && router.uses_log_time() =>
                 {

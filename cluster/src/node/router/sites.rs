@@ -1,4 +1,4 @@
-//! Who changes the books where there are two sites: nobody on a standby, and nobody where another site has taken over.
+//! Write admission with two sites: neither a standby site nor a fenced site accepts writes.
 
 use super::Router;
 use crate::peer_request::PeerRequest;
@@ -14,17 +14,18 @@ use futures_util::future::join_all;
 use tokio::time::Instant;
 
 impl Router {
-    /// What this node knows of another site.
+    /// Returns this node's view of the other site.
     pub(crate) fn sites(&self) -> &SiteState {
         &self.sites
     }
 
-    /// The site that takes this one's place: by the archive, or by the directory.
+    /// Returns the fence of the site that has taken over from this one, according to the archive or the
+    /// cluster directory.
     pub(crate) fn fence(&self) -> Option<SiteFence> {
         self.directory.borrow().fence.clone().or_else(|| self.sites.fence())
     }
 
-    /// Why nobody can change the books on this site; nothing where they can.
+    /// Returns the reason why this site rejects writes, or `None` if it accepts them.
     pub(crate) fn read_only_reason(&self) -> Option<String> {
         let by_directory = self.directory.borrow().read_only_reason();
         by_directory.or_else(|| self.sites.fence().map(|fence| fence.message()))
@@ -58,7 +59,8 @@ impl Router {
         self.request(group, &pulse, deadline).await.is_ok_and(|response| fenced.contains(&response.leader))
     }
 
-    /// Refuses what would change the books. Time passes all the same.
+    /// Rejects requests that would change the ledger while writes are disabled. Clock pulses are still
+    /// accepted.
     pub(super) fn check_writable(&self, request: &PeerRequest) -> Result<(), ServeError> {
         let is_write = if let PeerRequest::Submit(command) = request {
             command.kind != PULSE
@@ -69,7 +71,7 @@ impl Router {
             return Ok(());
         }
         match self.read_only_reason() {
-            // Who pays meanwhile waits, and is served by this site.
+            // During a failover, clients should retry, because this site is about to serve them.
             Some(reason) if self.directory.borrow().is_taking_over() => Err(ServeError::Unavailable(reason)),
             Some(reason) => Err(ServeError::Forbidden(reason)),
             None => Ok(()),

@@ -1,17 +1,21 @@
-//! Keeps the ids of loans, receivables and credit decisions unique over all shards, also where two customers ask for one at the same moment.
+//! Keeps the ids of loans, receivables and credit decisions unique across shards, even if two customers
+//! request the same id concurrently.
 //!
 //! ```text
 //! announce   the shard's leader notes the new ids
 //! ask        every other shard's leader says whether it has announced one of them, and then whether its books have one
 //! submit     where none has, the command goes into the log; the ids stay announced until it is applied
 //! ```
-//! Of two leaders that do so at once, at least one hears of the other. The shard with the lower number waits, the other one answers `Busy`. So does
-//! who hears that an id is taken: asked again, the gateway finds the shard that has it, and the order is refused by name.
+//! If two leaders do this concurrently, at least one sees the other's announcement. The shard with the lower
+//! number waits, and the other returns `Busy`. So does a shard that finds an id taken: on the retry, the
+//! gateway locates the shard that holds the id, and the command is rejected with a specific status.
 //!
-//! **Leaders may change.** A new one knows no announcement, and needs none: what its predecessor proposed is in its books before it answers, or
-//! never. What was not proposed yet is dropped, as a command is submitted only in the term in which it was announced.
+//! **Leader changes.** A new leader has no announcements and needs none: its predecessor's proposals are
+//! either applied before it responds or never. Commands not yet proposed are dropped, because a command is
+//! submitted only in the term in which it was announced.
 //!
-//! **Limit.** Shards are those of this node's directory. One that it has not heard of yet has none but its parent's ids for that moment.
+//! **Limit.** Only the shards in this node's copy of the cluster directory are queried. A shard that the node
+//! does not know yet holds only its parent's ids during that short time.
 
 use super::Router;
 use crate::peer_request::{PeerRequest, ShardQuestion};
@@ -28,13 +32,13 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long other shards have to answer, and to settle what they have announced.
+/// Time limit for the other shards to respond and to resolve their own announcements.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// Between two askings.
+/// The delay between two rounds of queries.
 const RETRY_DELAY: Duration = Duration::from_millis(2);
 
 impl Router {
-    /// Puts a command into the log of a shard that this node leads.
+    /// Appends a command to the log of a shard that this node leads.
     pub(super) async fn submit_locally(
         &self,
         proposer: &Proposer,
@@ -69,7 +73,7 @@ impl Router {
         proposer.submit_announced(command, Some(announcement)).await
     }
 
-    /// Ends well once all shards but this one say that the ids are free.
+    /// Succeeds once all other shards report that the ids are free.
     async fn wait_until_free(&self, local_group: GroupId, queries: &[PeerRequest]) -> Result<(), ServeError> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
@@ -92,7 +96,7 @@ impl Router {
         }
     }
 
-    /// `false` where it is worth waiting for the other shard.
+    /// Returns `false` if this shard should wait for the other one.
     async fn is_free(
         &self,
         local_group: GroupId,
@@ -109,7 +113,7 @@ impl Router {
     }
 }
 
-/// One for each kind of id among them.
+/// Builds one query for each kind of id present.
 fn id_queries(ids: &[NewId]) -> Vec<PeerRequest> {
     let mut by_kind: BTreeMap<IdKind, wire::Ids> = BTreeMap::new();
     for (id_kind, id) in ids {

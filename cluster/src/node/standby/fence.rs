@@ -1,5 +1,6 @@
-//! Looks whether another site takes this one's place. A node that reads so in the archive serves nobody from that moment on, and tells the directory; a
-//! node that starts looks before it opens its door.
+//! Detects that another site has taken over. A node that finds a fence in the archive stops serving
+//! immediately and records the fence in the cluster directory. A starting node checks before it opens its
+//! listener.
 //!
 //! A fence file proves nothing by itself: the old site may not see the writes of the new one. The proof is the `stopped` file. The directory's
 //! leader writes it after it has verified that every shard rejects writes. It holds a log time later than every write, so a standby that has
@@ -21,13 +22,14 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Between two looks.
+/// The interval between two checks.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a node that starts waits for an archive that hangs.
+/// How long a starting node waits for an unresponsive archive.
 const INITIAL_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long the directory may take to write it down.
+/// Timeout for recording the fence in the cluster directory.
 const TIMEOUT: Duration = Duration::from_secs(3);
-/// After so long what was under way when the directory heard of the fence has its answer, on every node.
+/// This long after the cluster directory records the fence, all requests that were in flight have completed
+/// on every node.
 const SETTLED_AFTER: Duration = Duration::from_secs(2);
 
 const FENCE: &str = "fence";
@@ -51,7 +53,8 @@ pub(super) fn write(
     files::put(disk, path, &bytes, writer)
 }
 
-/// Shuts a cluster out of its own archive, unless another site has: then it is told which.
+/// Writes a fence to a cluster's archive and returns it. If another site has already fenced the cluster,
+/// returns that site's fence.
 pub(super) fn put(
     disk: &dyn Disk,
     cluster: u128,
@@ -65,17 +68,17 @@ pub(super) fn put(
     }
 }
 
-/// Up to which log time a cluster that is shut out has done anything, where it has said so.
+/// Returns the log time of a fenced cluster's last change, if it has recorded one.
 pub(super) fn stopped_at(disk: &dyn Disk, cluster: u128) -> Result<Option<u64>, ArchiveError> {
     read(disk, &cluster_dir(cluster).join(STOPPED))
 }
 
-/// See the module. Cheap to clone.
+/// Polls the archive for a fence; see the module documentation. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct FenceWatch {
     router: Router,
     executor: Executor,
-    /// Its own archive, if it has one.
+    /// This site's own archive, if it has one.
     archive: Option<Arc<dyn Disk>>,
     cluster: u128,
 }
@@ -93,7 +96,7 @@ impl FenceWatch {
         self.router.sites()
     }
 
-    /// Looks once, before anybody is served.
+    /// Checks once, before any client is served.
     pub(crate) async fn check_at_startup(&self) {
         if tokio::time::timeout(INITIAL_CHECK_TIMEOUT, self.check()).await.is_err() {
             tracing::warn!(
@@ -105,14 +108,14 @@ impl FenceWatch {
     async fn check(&self) {
         let Some(disk) = self.archive.clone().filter(|_| self.state().fence().is_none()) else { return };
         let path = cluster_dir(self.cluster).join(FENCE);
-        // An archive that is away is told of by who writes to it.
+        // An unavailable archive is reported by its writer.
         if let Ok(Ok(Some(fence))) = self.executor.run_blocking(move || read::<SiteFence>(&*disk, &path)).await {
             tracing::error!(reason = fence.message(), "this node serves nobody from now on");
             self.state().set_fence(fence);
         }
     }
 
-    /// Works until the node stops.
+    /// Runs until the node stops.
     pub(crate) async fn run(self) {
         let mut fenced_since = None;
         loop {
@@ -136,7 +139,7 @@ impl FenceWatch {
         }
     }
 
-    /// Writes down up to when this site has done anything; once, under any leader.
+    /// Records the log time of this site's last change, only once even if the leader changes.
     async fn record_stop_time(&self) {
         if !self.state().is_fence_confirmed() {
             if !self.router.all_shards_reject_writes(Instant::now() + TIMEOUT).await {

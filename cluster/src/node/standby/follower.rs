@@ -1,8 +1,9 @@
-//! Follows another cluster's log archive, and takes over when two people want it: a task on every node of a standby, at work where the node leads the
-//! directory.
+//! Replicates another cluster's log archive, and takes over once two operators request it. The task runs on
+//! every node of a standby site but is active only on the directory leader.
 //!
-//! Each round reads what has come of every group's log, finds the latest moment up to which all are known, has each shard's leader enter its part,
-//! and last the directory. It keeps nothing that is not in the shards, the directory or the archive, so the next leader goes on.
+//! Each round reads the new entries of every group's log, finds the latest time up to which all logs are
+//! complete, has each shard's leader append its part, and updates the cluster directory last. All state lives
+//! in the shards, the cluster directory or the archive, so the next leader can resume.
 //!
 //! **Taking over.** The standby writes a fence into the primary's archive, unless it already knows that data would be lost. It keeps applying
 //! the archive until `promotion.rs` allows the takeover. Then the shards accept writes, and last the directory records the takeover.
@@ -29,35 +30,35 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Between two rounds.
+/// The interval between two rounds.
 const ROUND_INTERVAL: Duration = Duration::from_millis(300);
-/// After a round that has failed.
+/// The delay after a failed round.
 const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// How long a shard may take over its part of a round.
+/// Timeout for a shard to apply its part of a round.
 const ROUND_TIMEOUT: Duration = Duration::from_secs(30);
-/// So much log time is followed in one round, so that a standby that is far behind shows how it comes nearer.
+/// Maximum log time replicated per round, so that a standby that is far behind shows progress.
 const ROUND_SPAN_NS_MAX: u64 = 60_000_000_000;
-/// Entries are sent to a shard's leader in pieces of about this size.
+/// The approximate size of the chunks in which entries are sent to a shard's leader.
 const PIECE_BYTES: usize = 512 << 10;
-/// Changes of the directory in one entry of its log.
+/// Maximum size of the directory changes in one entry of the directory's log.
 const CHANGES_BYTES: usize = 256 << 10;
-/// So long a file that is missing may be on its way.
+/// How long a missing file is assumed to be in transit.
 const GAP_TIMEOUT: Duration = Duration::from_secs(30);
 /// The time between two progress reports to the primary.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// All logs that are followed, by group.
+/// All replicated logs, by group.
 type SourceLogs = BTreeMap<u32, SourceLog>;
 
-/// See the module.
+/// The replication task of a standby site. See the module documentation.
 pub(crate) struct Follower {
     router: Router,
     executor: Executor,
     /// See [`crate::Environment::followed_archive`].
     archive: Option<Arc<dyn Disk>>,
-    /// Without any, everything is looked up anew.
+    /// If empty, the read positions are reloaded.
     logs: SourceLogs,
-    /// When something new came last.
+    /// The time at which new entries last arrived.
     advanced_at: Instant,
     /// When this node wrote the fence, or failed to.
     fenced_at: Option<Instant>,
@@ -73,7 +74,7 @@ pub(crate) struct Follower {
     reported_at: Instant,
 }
 
-/// What all groups have up to a moment.
+/// The entries of all groups up to one point in time.
 struct Round {
     until: u64,
     parts: BTreeMap<u32, Vec<CommittedEntry>>,
@@ -100,7 +101,7 @@ impl Follower {
         self.router.sites()
     }
 
-    /// Works until the node stops.
+    /// Runs until the node stops.
     pub(crate) async fn run(mut self) {
         let mut changes = self.router.directory_changes();
         loop {
@@ -140,11 +141,11 @@ impl Follower {
         Ok((self.archive.clone().unwrap_or_else(|| Arc::new(RealDisk::shared(&standby.archive))), cluster))
     }
 
-    /// One round; in words, why it failed.
+    /// Runs one round, or returns an error message.
     async fn run_round(&mut self, standby: &Standby, directory: &Directory) -> Result<(), String> {
         let (disk, cluster) = self.source(standby)?;
         let (is_promoted, term) = (standby.promoted_at.is_some(), directory.term + 1);
-        // Who was taking over before has come so far.
+        // A previous leader has already started the final step of the failover.
         if is_promoted && self.shard_positions(directory).await?.values().any(|(position, _)| *position == 0) {
             self.fence_other_site(&disk, cluster, standby, term).await?;
             let stopped_at = self.stopped_at(&disk, cluster).await;
@@ -232,7 +233,7 @@ impl Follower {
         result.map_err(|error| error.to_string())
     }
 
-    /// The other site's nodes read in their archive that they serve nobody any more.
+    /// Fences the other site by writing to its archive, which makes its nodes stop serving.
     async fn fence_other_site(
         &mut self,
         disk: &Arc<dyn Disk>,
@@ -259,7 +260,7 @@ impl Follower {
         Ok(())
     }
 
-    /// Where every shard is in the log that it follows, and where its feed ends.
+    /// Returns each shard's position in the replicated log and the end of its feed.
     async fn shard_positions(&self, directory: &Directory) -> Result<BTreeMap<u32, (u64, String)>, String> {
         let requests = directory.shards.iter().map(async |shard| {
             Ok::<_, String>((shard.group, self.append(shard.group, FollowedEntries::default()).await?))
@@ -267,7 +268,7 @@ impl Follower {
         Ok(try_join_all(requests).await?.into_iter().collect())
     }
 
-    /// Has a shard's leader enter something; where the shard is then, and its feed.
+    /// Has a shard's leader append entries, and returns the shard's new position and feed end.
     async fn append(&self, group: u32, entries: FollowedEntries) -> Result<(u64, String), String> {
         let request = PeerRequest::Follow(entries.encode());
         let response = self.router.request(GroupId(group), &request, Instant::now() + ROUND_TIMEOUT).await;
@@ -276,7 +277,8 @@ impl Follower {
         Ok((u64::from_le_bytes(*position), String::from_utf8_lossy(feed).into_owned()))
     }
 
-    /// What has come of all logs up to one moment; nothing where none is later than before.
+    /// Reads the new entries of all logs up to a common point in time, or returns `None` if that point has
+    /// not advanced.
     async fn read_round(&mut self, disk: &Arc<dyn Disk>, standby: &Standby) -> Result<Option<Round>, String> {
         let (mut logs, disk) = (std::mem::take(&mut self.logs), disk.clone());
         let reached = standby.reached;
@@ -300,7 +302,7 @@ impl Follower {
             } else {
                 BTreeMap::new()
             };
-            // Only where nothing came is it worth a look at the folders.
+            // List the directories only if no entries arrived.
             let has_any = !parts.is_empty() || logs.values().any(|log| log.exists_in(&*disk));
             Ok((logs, until, parts, (is_split, is_at_split), has_any))
         };
@@ -313,7 +315,7 @@ impl Follower {
             self.newest = (newest, Instant::now());
         }
         if !has_any {
-            // Else a folder that is not mounted would pass for a site where nothing happens.
+            // Otherwise an unmounted directory would look like an idle site.
             let error = format!(
                 "{} has none of the other site's logs: is it mounted, and do copies come?",
                 standby.archive.display()
@@ -348,7 +350,7 @@ impl Follower {
         Ok((!parts.is_empty()).then_some(Round { until, parts }))
     }
 
-    /// Enters a round: every shard's part, then the directory's.
+    /// Applies a round: each shard's part first, then the cluster directory's.
     async fn apply_round(&self, run_round: &Round, standby: &Standby, directory: &Directory) -> Result<(), String> {
         let shards = directory.shards.iter().map(|shard| shard.group);
         let appends = shards.map(async |group| {
@@ -370,7 +372,8 @@ impl Follower {
         self.change_directory(part, (run_round.until, shard_positions), standby).await
     }
 
-    /// The directory is last: that it has reached a moment means that all have.
+    /// Updates the cluster directory. This comes last, so its replicated time implies that all shards have
+    /// reached it.
     async fn change_directory(
         &self,
         part: &[CommittedEntry],
@@ -413,7 +416,7 @@ impl Follower {
         changed.map_err(|error| format!("directory: {error}"))
     }
 
-    /// All shards serve from now on, and then the directory says so.
+    /// Makes all shards start serving, then records the failover in the cluster directory.
     async fn take_over(
         &self,
         standby: &Standby,
@@ -443,7 +446,8 @@ impl Follower {
     }
 }
 
-/// A shard's part in pieces for the way to its leader; at least one, which finds out where the shard is.
+/// Splits a shard's part into chunks for its leader. There is always at least one, which also fetches the
+/// shard's position.
 fn split_into_chunks(part: &[CommittedEntry]) -> Vec<FollowedEntries> {
     let (mut split_into_chunks, mut bytes) = (vec![FollowedEntries::default()], 0);
     for entry in part {

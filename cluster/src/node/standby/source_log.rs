@@ -1,7 +1,9 @@
-//! Reads one group's log out of an archive as it grows, and gives it out up to one moment after the other.
+//! Reads one group's log from an archive as it grows, and releases its entries up to successive points in
+//! time.
 //!
-//! **Invariants.** Entries come in their order and without a hole, those that do nothing among them. What is known up to a log time is all that there
-//! is up to it. Files may come late, in any order, and be merged meanwhile: then they are read in a later round.
+//! **Invariants.** Entries are released in order and without gaps, including no-op entries. The log is
+//! complete up to the log time reported as known. Files may arrive late or out of order, or be merged
+//! concurrently; they are then read in a later round.
 
 use crate::log_time::Cut;
 use crate::node::log_archive::{self, Chain, ArchivePosition, group_dir, log_time_of};
@@ -11,22 +13,22 @@ use fen_store::log_archive::{ArchiveError, LogOwner, LogRange, directory_of};
 use std::collections::VecDeque;
 use std::io;
 
-/// What is read ahead of the other groups' logs.
+/// Maximum number of bytes to read ahead of the other groups' logs.
 const READ_AHEAD_BYTES_MAX: usize = 64 << 20;
 
-/// See the module.
+/// A reader of one group's archived log. See the module documentation.
 pub(super) struct SourceLog {
     owner: LogOwner,
-    /// Entries that were read and not given out.
+    /// Entries that have been read but not yet released.
     buffered: VecDeque<CommittedEntry>,
     buffered_bytes: usize,
-    /// The next entry to be read.
+    /// The index of the next entry to read.
     next: u64,
-    /// The latest log time of what was given out.
+    /// The latest log time among the released entries.
     latest: u64,
-    /// Up to here nothing is missing.
+    /// The log time up to which no entry is missing.
     complete_until: u64,
-    /// Whether the archive tells of later entries than it has without a hole.
+    /// Whether the archive reports entries beyond those that it holds contiguously.
     has_gap: bool,
     /// Verifies that the files continue what the standby has applied.
     chain: Chain,
@@ -41,7 +43,7 @@ pub(super) struct SourceLog {
 }
 
 impl SourceLog {
-    /// Behind an entry, up to which all logs have reached this log time.
+    /// Creates a reader positioned after entry `last`, at which all logs have reached the log time `reached`.
     pub(super) fn after(owner: LogOwner, last: u64, reached: u64) -> Self {
         Self {
             owner,
@@ -59,17 +61,17 @@ impl SourceLog {
         }
     }
 
-    /// The last entry that was given out.
+    /// Returns the index of the last released entry.
     pub(super) fn last_released(&self) -> u64 {
         self.next - 1 - self.buffered.len() as u64
     }
 
-    /// The log time before which every entry is known.
+    /// Returns the log time before which every entry has been read.
     pub(super) fn complete_until(&self) -> u64 {
         self.complete_until
     }
 
-    /// The entry that was missing when it was read last, though the other site had archived later ones.
+    /// Returns the entry that was missing at the last read although the other site had archived later ones.
     pub(super) fn missing(&self) -> Option<u64> {
         self.has_gap.then_some(self.next)
     }
@@ -97,9 +99,9 @@ impl SourceLog {
         entry.entry_batch().map_or(0, |entry_batch| log_time_of(self.group(), &entry_batch))
     }
 
-    /// Reads what has come.
+    /// Reads newly arrived entries.
     pub(super) fn read_new(&mut self, disk: &dyn Disk) -> Result<(), ArchiveError> {
-        // Before the files, so that it says nothing of files that come meanwhile.
+        // Read the progress marker before the files, so that it does not cover files that arrive in between.
         let reached = ArchivePosition::read(disk, self.owner)?;
         self.blocked = None;
         if !self.has_read_files
@@ -163,7 +165,7 @@ impl SourceLog {
         Ok(())
     }
 
-    /// Whether the archive has anything of it, new or old.
+    /// Returns whether the archive contains any file of this log, old or new.
     pub(super) fn exists_in(&self, disk: &dyn Disk) -> bool {
         disk.list(&group_dir(self.owner)).is_ok_and(|names| !names.is_empty())
     }
@@ -178,12 +180,12 @@ impl SourceLog {
         Ok(furthest.map(|(first, last)| LogRange { first, last, time: 0, bytes: 0 }))
     }
 
-    /// The log time of the first entry that waits and is such a one.
+    /// Returns the log time of the first buffered entry that matches the predicate.
     pub(super) fn first_time(&self, predicate: impl Fn(&CommittedEntry) -> bool) -> Option<u64> {
         self.buffered.iter().find(|entry| predicate(entry)).map(|entry| self.time_of(entry))
     }
 
-    /// Gives out what belongs to a moment.
+    /// Releases the entries up to the log time `until`.
     pub(super) fn take(&mut self, until: u64) -> Vec<CommittedEntry> {
         let mut cut = Cut::new(until, self.latest);
         let mut latest = self.latest;
@@ -213,7 +215,7 @@ mod tests {
 
     const OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
 
-    /// A file of entries that bear these log times.
+    /// Writes an archive file of entries with the given log times.
     fn write_file(disk: &MemoryDisk, first: u64, times: &[u64]) {
         let bodies: Vec<_> = times.iter().map(|time| Packer::default().finish_at(*time)).collect();
         let entry = |(index, (body, time))| files::Entry { index, term: 1, kind: 2, timestamp: 5, time, body };
@@ -242,7 +244,7 @@ mod tests {
         log.read_new(&disk).unwrap();
         assert_eq!((log.complete_until(), indexes(&log.take(40)), log.last_released()), (50, vec![5], 5));
         assert!(log.exists_in(&disk));
-        // The third counts as late as the second, behind which it is.
+        // The third entry takes the later time of the second, which precedes it.
         assert_eq!((indexes(&log.take(44)), indexes(&log.take(45))), (vec![], vec![6, 7]));
         ArchivePosition { next: 12, time: 80 }.write(&disk, OWNER, 1).unwrap();
         log.read_new(&disk).unwrap();

@@ -1,4 +1,4 @@
-//! What a node tells of two sites.
+//! The two-site status that a node reports.
 
 use super::progress::Progress;
 use crate::directory::{Directory, Takeover};
@@ -6,7 +6,7 @@ use crate::node::NodeContext;
 use fen_api::wire;
 
 impl NodeContext {
-    /// Where this site follows another one.
+    /// Returns the standby status, if this site replicates another one.
     pub(crate) fn standby_status(&self, directory: &Directory) -> Option<wire::StandbyStatus> {
         let standby = directory.standby.as_ref()?;
         Some(wire::StandbyStatus {
@@ -41,7 +41,7 @@ impl NodeContext {
             .collect()
     }
 
-    /// Where another site takes this one's place.
+    /// Returns the fence status, if another site has taken over from this one.
     pub(crate) fn fence_status(&self) -> Option<wire::FenceStatus> {
         let fence = self.router.fence()?;
         Some(wire::FenceStatus {
@@ -53,7 +53,7 @@ impl NodeContext {
     }
 }
 
-/// Where this site has taken another one's place.
+/// Returns the status of a site that has taken over from another one.
 pub(crate) fn failover_status(failover: &Takeover, term: u64) -> wire::TakeoverStatus {
     let Takeover { site, cluster, at, feed, fence_fault: fence_error, stopped_at } = failover.clone();
     let (is_fence_confirmed, is_lossless) = (stopped_at.is_some(), stopped_at.is_some_and(|stop| at >= stop));

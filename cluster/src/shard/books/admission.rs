@@ -1,5 +1,6 @@
-//! Whether a shard that was split from another may take a command: not where it concerns a customer whom the other one
-//! serves, or is about to. The caller gets `Busy` and retries, and by then the directory has told every node where.
+//! Decides whether a shard involved in a split may accept a command. It may not if the command concerns a
+//! customer that the other shard serves or is about to serve. The caller gets `Busy` and retries, by which
+//! time the cluster directory has published the new routing to every node.
 
 use super::{ShardLedger, invalid_entry};
 use crate::shard::cross_shard_transfer::steps::{self, LegEnd, kind};
@@ -13,17 +14,17 @@ use fen_book::loan::order::LoanOrder;
 use fen_book::{Account, AccountId, AccountOpening, ChainEnd, LimitChange, Transfer, TransferId};
 use std::io;
 
-/// The whole answer to a command that another shard is to be asked for.
+/// The complete response to a command that must be sent to another shard.
 pub const WRONG_SHARD: &[u8] = &[0xff];
 
-/// A shard that may hold customers of another one.
+/// Admission checks for a shard that may hold another shard's customers.
 struct SlotGuard<'a> {
     ledger: &'a ShardLedger,
     slot_ownership: &'a SlotOwnership,
 }
 
 impl ShardLedger {
-    /// Whether everybody whom a command concerns is served here.
+    /// Returns whether this shard serves every customer that a command concerns.
     pub(super) fn admits(&self, number: u16, body: &[u8]) -> io::Result<bool> {
         let Some(slot_ownership) = &self.slot_ownership else { return Ok(true) };
         if slot_ownership.shard != self.number {
@@ -58,7 +59,7 @@ impl SlotGuard<'_> {
                     self.slot_ownership.leaving.is_none()
                 }
                 Ok(LoanCommand::Orders(orders)) => orders.iter().all(|order| self.admits_loan(order)),
-                // Nothing of it is done, here or elsewhere.
+                // An undecodable command has no effect on any shard.
                 Err(_) => true,
             },
             book::AGREEMENTS => match AgreementCommand::decode(body) {
@@ -79,7 +80,8 @@ impl SlotGuard<'_> {
                 let (_, ends) = steps::decode_step::<LegEnd>(body)?;
                 ends.iter().all(|end| self.owns_pending(step_id(end.id, Step::Leg)))
             }
-            // Time passes for all; and the other steps of a crossing look at what they find.
+            // Time advances for all customers, and the other cross-shard steps check the state that they
+            // find.
             _other => true,
         })
     }
@@ -88,17 +90,19 @@ impl SlotGuard<'_> {
         let AgreementAction::Receivable(claim) = &order.act else {
             return self.slot_ownership.accepts_writes(order.account_id);
         };
-        // An order need not name who owes the claim.
+        // A command need not specify the claim's debtor.
         let debtor = self.ledger.shard.book().receivables().debtor_of(claim.receivable_id);
         let is_leaving = |account: &AccountId| {
             self.slot_ownership.leaving.as_ref().is_some_and(|leaving| leaving.slots.holds(*account))
         };
-        // A sale pays within these books where it can: not into or out of accounts of which another shard has the copy that counts.
+        // A sale pays within this ledger where possible, so it must not touch accounts whose authoritative
+        // copy is on another shard.
         self.slot_ownership.accepts_writes(debtor.unwrap_or(order.account_id))
             && !claim.act.holders().iter().any(is_leaving)
     }
 
-    /// The copy of the books must not lack an account of the bank's own.
+    /// Returns whether an account may be opened. The new shard's copy of the ledger must not miss any of the
+    /// bank's own accounts.
     fn admits_opening(&self, account: AccountId) -> bool {
         self.slot_ownership.accepts_writes(account)
             && (home(account) != Home::Everywhere || self.slot_ownership.leaving.is_none())
@@ -115,7 +119,8 @@ impl SlotGuard<'_> {
         }
     }
 
-    /// Whether a reservation, if it is open, is decided here; one that was carried over as well.
+    /// Returns whether this shard resolves a pending transfer, if it is open. This includes one that was
+    /// carried over.
     fn owns_pending(&self, id: TransferId) -> bool {
         let pendings = self.ledger.shard.book().pendings();
         let open = pendings.get(id).or_else(|| pendings.get(step_id(id, Step::Hold)));
@@ -140,7 +145,8 @@ impl SlotGuard<'_> {
         let account_id = order.act.account().unwrap_or(AccountId::ZERO);
         let is_leaving =
             self.slot_ownership.leaving.as_ref().is_some_and(|leaving| leaving.slots.holds(account_id));
-        // An account that another shard serves for good is not found here, and the order is told so.
+        // An account that has permanently moved to another shard is not found here, and the command gets that
+        // status.
         !is_leaving && self.slot_ownership.accepts_writes(loans.whose(loan, accounts).unwrap_or(account_id))
     }
 }

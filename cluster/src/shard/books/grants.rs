@@ -1,11 +1,13 @@
-//! Judges what clients ask for by the grants at this place of the shard's log: the same on every replica, whatever the node
-//! has heard that let a command in.
+//! Authorises client commands against the grants at the current position of the shard's log. The result is
+//! the same on every replica, regardless of what the admitting node knew.
 //!
-//! A gateway judges first, by the directory as it has it, and says by how many of its changes ([`Asker`]). Where the shard's log
-//! has not come so far, a command that would be refused is to be asked again, as its grant may be on its way.
+//! A gateway checks first, against its copy of the cluster directory, and records how many grant changes that
+//! copy had ([`CallerEntry`]). If the shard's log has not reached that version, a command that would be
+//! rejected must be retried instead, because its grant may still be in flight.
 //!
-//! **Invariants.** What is refused changes nothing. Steps between shards follow from what was judged where it was asked for.
-//! Tested here, and by the simulator, in which grants change while clients pay.
+//! **Invariants.** A rejected command changes nothing. Cross-shard steps follow from a command that was
+//! authorised on the shard that received it. Tested here and by the simulator, which changes grants while
+//! clients pay.
 
 use super::{WRONG_SHARD, ShardLedger, invalid_entry};
 use crate::command_subjects::{
@@ -37,21 +39,22 @@ use prost::Message as _;
 use std::collections::BTreeMap;
 use std::io;
 
-/// The behaviour from which on shards judge.
+/// First behaviour version in which shards authorise commands.
 pub(crate) const AUTHORIZATION_SINCE: u16 = 3;
 
-/// The behaviour from which on all that moves money counts: see [`crate::command_subjects`].
+/// First behaviour version in which everything that moves money counts towards limits; see
+/// [`crate::command_subjects`].
 const FULL_COUNTING_SINCE: u16 = Behaviour::FIFTH.get();
 
 pub(crate) const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
-/// What the answer to a command begins with that was refused as a whole; words follow. No other answer does whose length is one
-/// more than a multiple of [`ANSWER_UNIT`].
+/// The first byte of the response to a command that was rejected as a whole; a message follows. No other
+/// response starts with it and has a length of one more than a multiple of [`RESPONSE_ALIGNMENT`].
 const FORBIDDEN: u8 = 0xfe;
 const RESPONSE_ALIGNMENT: usize = 16;
 
-/// Who asks for the commands behind it, as an entry of the log says it: how many changes of the directory's grants were known
-/// where it was judged, then the name as history has it. Nothing at all is the cluster itself.
+/// The caller of the subsequent commands, as recorded in a log entry: the number of grant changes that the
+/// authorising gateway knew, then the name as stored in history. An empty body denotes the cluster itself.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct CallerEntry {
     pub(crate) grants_version: u32,
@@ -77,7 +80,7 @@ impl CallerEntry {
     }
 }
 
-/// The answer that refuses.
+/// Encodes a rejection response.
 pub(crate) fn forbidden(rejection: &Rejection) -> Bytes {
     let mut response = vec![FORBIDDEN];
     response.extend_from_slice(rejection.to_string().as_bytes());
@@ -86,7 +89,7 @@ pub(crate) fn forbidden(rejection: &Rejection) -> Bytes {
     response.into()
 }
 
-/// Why a command was refused, where an answer says that it was.
+/// Returns the rejection message if the response is a rejection.
 pub fn parse_rejection(response: &[u8]) -> Option<String> {
     let (first, message) = response.split_first()?;
     let is_rejection = *first == FORBIDDEN && !message.is_empty() && message.len().is_multiple_of(RESPONSE_ALIGNMENT);
@@ -94,51 +97,51 @@ pub fn parse_rejection(response: &[u8]) -> Option<String> {
 }
 
 impl ShardLedger {
-    /// Who may do what, as this shard's log has it.
+    /// Returns the grants recorded in this shard's log.
     pub(crate) fn grants(&self) -> &ShardGrants {
         &self.grants
     }
 
-    /// The same with the grants of a checkpoint.
+    /// Sets the grants loaded from a checkpoint.
     #[must_use]
     pub(crate) fn with_grants(self, grants: ShardGrants) -> Self {
         Self { grants, ..self }
     }
 
-    /// From here on somebody else asks.
+    /// Sets the caller of the subsequent commands.
     pub(super) fn apply_caller(&mut self, body: &[u8]) -> io::Result<()> {
         self.caller = CallerEntry::decode(body).map_err(invalid_entry)?;
         let name = &self.caller.name;
         self.shard.asked_by(name);
-        // Mostly it is the one before, with nobody between two entries.
+        // Usually this is the previous caller, with an empty one between log entries.
         if !name.is_empty() && *name != self.parsed_caller.0 {
             self.parsed_caller = (name.clone(), Requesters::parse(name));
         }
         Ok(())
     }
 
-    /// The log has come to further grants; history tells them.
+    /// Applies a grants update from the log and records it in history.
     pub(super) fn apply_grants(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
         let update: Update = serde_json::from_slice(body).map_err(invalid_entry)?;
         if self.grants.apply(self.number, update) {
             self.shard.tell_grants(std::str::from_utf8(body).map_err(invalid_entry)?);
-            // So that it counts as a command: books that stand at one count are equal.
+            // Counts this as a command, so that ledgers at the same command count are identical.
             self.post(proposed_time, &Command::Pulse)?;
         }
         Ok(Bytes::new())
     }
 
-    /// Somebody is allowed to move more on this day over all shards, or has moved less than that.
+    /// Adjusts a user's daily total across all shards: allows a further amount, or returns an unused one.
     pub(super) fn apply_daily_total(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
         let order: SumCommand = serde_json::from_slice(body).map_err(invalid_entry)?;
         let day = self.totals_day(proposed_time);
         let reply = self.grants.apply_sum_command(day, order);
-        // So that it counts as a command: books that stand at one count are equal.
+        // Counts this as a command, so that ledgers at the same command count are identical.
         self.post(proposed_time, &Command::Pulse)?;
         Ok(Bytes::from(serde_json::to_vec(&reply).map_err(invalid_entry)?))
     }
 
-    /// What loan events are about, as far as this shard knows: what a gateway lacks to judge them.
+    /// Returns the details that a gateway needs to authorise loan events, as far as this shard knows them.
     pub(crate) fn details(&self, orders: &[LoanOrder]) -> Vec<OrderDetails> {
         let details = |order: &LoanOrder| {
             let (ledger, product) = self.loan_ledger_and_product(order, classify_loan_event(&order.act).1);
@@ -148,12 +151,12 @@ impl ShardLedger {
         orders.iter().map(details).collect()
     }
 
-    /// What some reservations keep, as far as they are open here.
+    /// Returns the details of the given pending transfers that are open on this shard.
     pub(crate) fn reservations(&self, pendings: &[TransferId]) -> Vec<Option<ReservationDetails>> {
         pendings.iter().map(|pending| ReservationDetails::of(*pending, self)).collect()
     }
 
-    /// The answer to a command that its callers may not ask for; `None` where they may.
+    /// Returns the response to a command that its callers are not authorised for, or `None` if they are.
     pub(super) fn check_access(&self, number: u16, body: &[u8]) -> io::Result<Option<Bytes>> {
         if !self.grants.is_closed() || self.behaviour() < AUTHORIZATION_SINCE {
             return Ok(None);
@@ -172,12 +175,12 @@ impl ShardLedger {
         })
     }
 
-    /// Whether a command may be done; `None` for what the cluster does by itself.
+    /// Authorises a command. Returns `None` for the cluster's internal commands.
     fn authorize(&self, number: u16, body: &[u8]) -> io::Result<Option<Result<(), Rejection>>> {
         let records = |authorize: CommandAuthoriser<'_>| authorize.check_records(number, body);
         if number == kind::OUT {
             let events: &[Transfer] = steps::read(body).map_err(invalid_entry)?;
-            // What books have ordered, the cluster itself pays.
+            // Payments ordered by a book are made by the cluster itself.
             let is_ordered = events.iter().all(|event| event.flags.contains(LEDGER_INITIATED));
             return Ok((!is_ordered).then(|| self.admit(records)));
         }
@@ -187,11 +190,11 @@ impl ShardLedger {
         if number == book::LOANS {
             return Ok(match LoanCommand::decode(body) {
                 Ok(LoanCommand::Orders(orders)) => Some(self.admit(|authorize| authorize.check_loan_events(&orders))),
-                // The cluster closes days by itself too, once an operator has asked for it.
+                // The cluster also closes days on its own, once an operator has requested it.
                 Ok(LoanCommand::DayEnd { .. }) if !self.caller.name.is_empty() => {
                     Some(self.admit(|authorize| authorize.holders.check_role(authorize.principal, Operation::CloseDay).map(|_| ())))
                 }
-                // Products come from the directory. What cannot be read does nothing.
+                // Products come from the cluster directory. An undecodable command has no effect.
                 Ok(LoanCommand::DayEnd { .. } | LoanCommand::PutProduct(_)) | Err(_) => None,
             });
         }
@@ -203,7 +206,7 @@ impl ShardLedger {
             | Command::SetLimits(_)
             | Command::EndChains(_) => Some(self.admit(records)),
             Command::Agreements(command) => match AgreementCommand::decode(command) {
-                // No gateway lets a client settle.
+                // Gateways never accept a settlement from a client.
                 Ok(AgreementCommand::Orders(orders)) if orders.iter().all(is_settlement) => None,
                 Ok(AgreementCommand::Orders(orders)) => Some(self.admit(|authorize| authorize.check_agreements(&orders))),
                 Ok(AgreementCommand::Lend(loans)) => Some(self.admit(|authorize| {
@@ -212,7 +215,7 @@ impl ShardLedger {
                     let orders: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
                     authorize.check_loan_events(&orders)
                 })),
-                // Products come from the directory.
+                // Products come from the cluster directory.
                 Ok(AgreementCommand::PutProduct(_)) | Err(_) => None,
             },
             Command::Loans(_)
@@ -233,7 +236,8 @@ impl ShardLedger {
         })
     }
 
-    /// The day that sums are of: the bank's, or before its first one that of the log's time, which a leader's clock takes on.
+    /// Returns the day to which daily totals apply: the business date or, before there is one, the date of
+    /// the log time as advanced by the leader's clock.
     pub(crate) fn totals_day(&self, proposed: u64) -> i32 {
         let book = self.shard.book();
         let time = || book.clock().get().max(proposed);
@@ -241,7 +245,8 @@ impl ShardLedger {
         book.loans().business_date().map_or_else(by_clock, BusinessDate::get)
     }
 
-    /// What a command would move, event by event, where it counts to somebody's sum of the day, or sets a customer's limits.
+    /// Returns the per-event amounts that a command would add to a user's daily total, and the customer
+    /// limits that it would set.
     pub(super) fn usage_of(&self, number: u16, body: &[u8]) -> CommandUsage {
         let mut usage_of = CommandUsage::default();
         if self.caller.name.is_empty() || !self.grants.is_closed() || self.behaviour() < FULL_COUNTING_SINCE {
@@ -280,7 +285,8 @@ impl ShardLedger {
         usage_of
     }
 
-    /// Whose limits an order sets, and whether they are a teller's own from then on: of a customer who had none, or a teller's.
+    /// Returns the customer whose limits a command sets, and whether they then count as teller-set: a teller
+    /// sets them and the customer had no limits or teller-set ones.
     fn limits_of(&self, order: &AgreementOrder) -> Option<(u128, bool)> {
         let AgreementAction::SetCustomer(_) = &order.act else { return None };
         let (principal, customer) = (self.parsed_caller.1.requester.as_ref()?, customer(order.account_id));
@@ -289,7 +295,7 @@ impl ShardLedger {
         Some((customer, !can_lend && (had_none || self.grants.is_limited_by_teller(customer))))
     }
 
-    /// Counts what was done of it. What was known already was counted then.
+    /// Records the events that took effect. Duplicates were already counted the first time.
     pub(super) fn record_usage(&mut self, usage_of: CommandUsage, number: u16, response: &[u8]) {
         for (customer, by_teller) in usage_of.limits {
             if self.grants.is_limited_by_teller(customer) != by_teller {
@@ -313,7 +319,8 @@ impl ShardLedger {
         customer.map(|customer| customer.record)
     }
 
-    /// Whether all that a command asks for was done before: then it is answered as it was, whatever its sums come to by now.
+    /// Returns whether every event of a command was applied before. A retry then gets the original response,
+    /// regardless of the current daily totals.
     fn is_duplicate(&self, number: u16, body: &[u8]) -> io::Result<bool> {
         if self.behaviour() < FULL_COUNTING_SINCE {
             return Ok(false);
@@ -338,7 +345,7 @@ impl ShardLedger {
     }
 }
 
-/// Whether each event of a command was done just then, by its answer.
+/// Returns, for each event of a command, whether the response shows it as newly applied.
 fn applied_events(number: u16, response: &[u8]) -> Vec<bool> {
     let is_created = |name: &str| name == "created";
     match number {
@@ -370,21 +377,21 @@ fn applied_events(number: u16, response: &[u8]) -> Vec<bool> {
     }
 }
 
-/// What a command would change of what is kept beside the books about who did it.
+/// A command's prospective changes to the per-user state stored alongside the ledger.
 #[derive(Default)]
 pub(super) struct CommandUsage {
-    /// Each amount with the place of its event.
+    /// Each amount with the index of its event.
     moved: Vec<(usize, MovedAmount)>,
-    /// Customers whose limits it sets, and whether they are a teller's own from then on.
+    /// The customers whose limits the command sets, and whether those limits then count as teller-set.
     limits: Vec<(u128, bool)>,
 }
 
-/// One amount for each event.
+/// Indexes a list that has one amount per event.
 fn indexed(moved: Vec<MovedAmount>) -> Vec<(usize, MovedAmount)> {
     moved.into_iter().enumerate().collect()
 }
 
-/// The currency and the amount of an open reservation.
+/// Returns the currency and amount of an open pending transfer.
 fn reserved_amount(open: &Pending) -> (LedgerCode, Amount) {
     (open.transfer.ledger, open.transfer.amount)
 }
@@ -463,7 +470,7 @@ impl CommandFacts for ShardLedger {
     }
 }
 
-/// Whether a customer may do something by the later record that the earlier one keeps him from.
+/// Returns whether the later record allows the customer something that the earlier one forbids.
 fn allows_more(earlier: &CustomerRecord, later: &CustomerRecord) -> bool {
     let is_raised = |(before, after): (Option<Amount>, Option<Amount>)| {
         before
@@ -477,7 +484,7 @@ fn limits_of(record: &CustomerRecord) -> [Option<Amount>; 4] {
     [record.day_max, record.year_max, record.balance_max, record.owed_max]
 }
 
-/// Whether an order says what became of a payment for a receivable.
+/// Returns whether a command reports the outcome of a receivable payment.
 fn is_settlement(order: &AgreementOrder) -> bool {
     matches!(&order.act, AgreementAction::Receivable(order) if matches!(order.act, ReceivableAction::Settle { .. }))
 }

@@ -1,5 +1,5 @@
-//! The steps of a transfer to another shard that the payer's shard takes: it reserves, and posts or voids as the payee's shard
-//! decides. See `crossing.rs`.
+//! The source shard's steps of a cross-shard transfer: it reserves the amount, then posts or voids it
+//! according to the target shard's decision. See `crossing.rs`.
 
 use super::{ClearingAccounts, RESOLVES_PENDING, ShardLedger, invalid_entry};
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, Disposition};
@@ -18,32 +18,32 @@ use fen_book::{
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-/// The behaviour from which on a payment between shards has one record on each side.
+/// The first behaviour version in which a cross-shard payment has a single record on each side.
 const ONE_RECORD_SINCE: u16 = Behaviour::FIFTH.get();
 
-/// So many payments are looked at together before they are decided: enough for the memory's answers to overlap.
+/// Number of payments prefetched before they are decided. Large enough for the memory accesses to overlap.
 const LOOK_AHEAD: usize = 32;
 
-/// What one event of `out` asks for. What the book is to do for it stands beside.
+/// The step that one event of `out` requires. The corresponding record for the book is returned alongside it.
 #[derive(Clone, Copy)]
 enum SourceStep {
-    /// Nothing that crosses.
+    /// An event that does not cross shards.
     Plain,
-    /// Pay a customer of this shard: reserved without a record until it has decided.
+    /// Pays a customer of the given shard. The amount is reserved without a record until that shard decides.
     Send(u32),
-    /// Reserve for a customer of this shard, on both sides.
+    /// Reserves an amount on both sides for a customer of the given shard.
     Reserve(u32),
-    /// End the reservation of a crossing.
+    /// Posts or voids a cross-shard reservation.
     End,
-    /// It ends this, which is still under way, or is opened by the same batch.
+    /// The event resolves this transfer, which is still in flight or is created by the same batch.
     Wait(TransferId),
-    /// The payer's rule asks for the code of the payee's account.
+    /// The payer's spending rule needs the code of the payee's account.
     NeedsCode,
-    /// It posts a reservation that has closed an account of it.
+    /// The event posts a reservation that has closed one of its accounts.
     Closed(Status),
 }
 
-/// Whether marks of a crossing are to be believed: only in a command that the cluster has made.
+/// Whether cross-shard flags are trusted, which they are only in commands built by the cluster.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum CrossShardFlags {
     Trusted,
@@ -51,7 +51,7 @@ pub(super) enum CrossShardFlags {
 }
 
 impl ShardLedger {
-    /// Source: reserves what crosses, posts the rest, in the batch's order.
+    /// Source shard: reserves the cross-shard transfers and posts the rest, in batch order.
     pub(super) fn apply_outgoing(
         &mut self,
         proposal: u64,
@@ -99,7 +99,7 @@ impl ShardLedger {
         self.outgoing_results(events, &steps, records.iter().zip(outcomes))
     }
 
-    /// The results of `out`; what is under way from here on is noted.
+    /// Builds the results of `out` and records the transfers that are now in flight.
     fn outgoing_results<'a>(
         &mut self,
         events: &[Transfer],
@@ -114,7 +114,7 @@ impl ShardLedger {
             let mut next = || outcomes.next().ok_or_else(|| invalid_entry("each event has an outcome"));
             let (outcome, state) = match step {
                 SourceStep::Wait(pending) if self.is_awaiting_decision(*pending) => (waiting_outcome, Disposition::RetryAfterDecision),
-                // Decided before, or refused just now: nobody will ever tell of it.
+                // Already decided, or just rejected, so no notification will follow.
                 SourceStep::Wait(_) => (waiting_outcome, Disposition::RetryNow),
                 SourceStep::NeedsCode => {
                     (Outcome { status: Status::PayeeNotAllowed, ..waiting_outcome }, Disposition::NeedsCode)
@@ -134,7 +134,7 @@ impl ShardLedger {
         Ok(response.freeze())
     }
 
-    /// What an event of `out` asks for, before anything is posted, and what the book is to do.
+    /// Determines the step for an event of `out` and the record for the book, before anything is posted.
     fn source_step(
         &self,
         events: &[Transfer],
@@ -154,7 +154,7 @@ impl ShardLedger {
             return Ok((SourceStep::Plain, Some(*event)));
         }
         if self.is_payee_leg(event.pending_id) {
-            // Who names it hears what he would hear of any id that is not there.
+            // A client that references a leg gets the same result as for any unknown id.
             let pending_id = self.unused_pending_id(event.pending_id);
             return Ok((SourceStep::Plain, Some(Transfer { pending_id, ..*event })));
         }
@@ -168,7 +168,8 @@ impl ShardLedger {
             let linked = |event: &Transfer| event.flags.contains(TransferFlags::LINKED);
             let before = index.checked_sub(1).and_then(|before| events.get(before));
             if linked(event) || before.is_some_and(linked) {
-                // A chain fails with its member, and the book alone can say so: to it, this reservation is not there.
+                // A chain must fail with its member, and only the book can do that, so make the reservation
+                // appear missing.
                 let pending_id = self.unused_pending_id(event.pending_id);
                 return Ok((SourceStep::Plain, Some(Transfer { pending_id, ..*event })));
             }
@@ -180,7 +181,8 @@ impl ShardLedger {
         Ok((if is_open { SourceStep::End } else { SourceStep::Plain }, Some(end)))
     }
 
-    /// Why a reservation on both sides cannot be posted: it has closed an account, which takes nothing but its void.
+    /// Returns why a cross-shard reservation cannot be posted: it has closed an account, which then accepts
+    /// only its void.
     fn closed_account_status(&self, end: &Transfer) -> Option<Status> {
         if self.behaviour() < ONE_RECORD_SINCE || !end.flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
             return None;
@@ -193,7 +195,7 @@ impl ShardLedger {
         closes(TransferFlags::CLOSING_CREDIT).then_some(Status::CreditAccountAlreadyClosed)
     }
 
-    /// How a transfer sets out for another shard.
+    /// Determines the first step of a cross-shard transfer.
     fn first_step(
         &self,
         event: &Transfer,
@@ -202,7 +204,7 @@ impl ShardLedger {
     ) -> io::Result<(SourceStep, Option<Transfer>)> {
         let has_one_record =
             self.behaviour() >= ONE_RECORD_SINCE && !requested.flags.contains(TransferFlags::PENDING);
-        // Known from when payer and payee were one shard's: the book says so.
+        // The id dates from when payer and payee were on one shard, so the book returns the result.
         if !has_one_record && self.slot_ownership.is_some() && self.exists_as_local(requested.id)? {
             return Ok((SourceStep::Plain, Some(steps::plain(requested))));
         }
@@ -215,12 +217,12 @@ impl ShardLedger {
                 (SourceStep::Send(target), Some(clearing::sent(&steps::plain(requested), clearing)))
             }
             Some(clearing) => (SourceStep::Reserve(target), Some(hold(requested, clearing))),
-            // The book names what is wrong with it before it looks for the payee.
+            // The book reports the validation error before it looks up the payee.
             None => (SourceStep::Plain, Some(steps::plain(requested))),
         })
     }
 
-    /// The rule of an account that pays, if it has one.
+    /// Returns the spending rule of a paying account, if it has one.
     fn rule_of(&self, payer: AccountId) -> Option<&SpendingRule> {
         let book = self.shard.book();
         if !book.purposes().has_any() {
@@ -233,7 +235,7 @@ impl ShardLedger {
         self.rule_of(payer).is_some()
     }
 
-    /// Whether it depends on the code of the payee's account who may be paid.
+    /// Returns whether the payer's rule needs the code of the payee's account to allow the payment.
     fn needs_payee_code(&self, requested: &Transfer) -> bool {
         let payee = requested.credit_account_id;
         self.rule_of(requested.debit_account_id)
@@ -241,17 +243,17 @@ impl ShardLedger {
             .is_some_and(|rule| !rule.payee_codes.is_empty() && !rule.payees.contains(&payee))
     }
 
-    /// Whether a transfer waits for its target's word.
+    /// Returns whether a transfer is waiting for its target shard's decision.
     fn is_awaiting_decision(&self, id: TransferId) -> bool {
         self.cross_shard_transfers.get(id).is_some_and(|open| open.stage() == Stage::Out)
     }
 
-    /// Whether a transfer is known, and did not cross.
+    /// Returns whether a transfer exists and did not cross shards.
     fn exists_as_local(&self, id: TransferId) -> io::Result<bool> {
         Ok(self.find(id)?.is_some_and(|record| !is_clearing(record.credit_account_id)))
     }
 
-    /// The reservation that stands for another one since payer and payee are two shards'.
+    /// Returns the id of the reservation that replaced this one when a split separated payer and payee.
     fn carried_over_id(&self, pending: TransferId) -> io::Result<TransferId> {
         if self.slot_ownership.is_none() || self.shard.book().pendings().get(pending).is_some() {
             return Ok(pending);
@@ -260,7 +262,8 @@ impl ShardLedger {
         Ok(if self.find(hold)?.is_some() { hold } else { pending })
     }
 
-    /// Where a post or void names the payee of a crossing: the clearing account, which stands for him here.
+    /// If a post or void names the payee of a cross-shard transfer, returns the clearing account that
+    /// represents the payee on this shard.
     fn remote_payee_clearing(&self, end: &Transfer) -> io::Result<Option<AccountId>> {
         let payee = end.credit_account_id;
         let is_local =
@@ -277,7 +280,7 @@ impl ShardLedger {
             .filter(|account| is_clearing(*account) && *account != payee))
     }
 
-    /// After a payment to another shard was reserved, or not.
+    /// Handles the outcome of reserving a payment to another shard.
     fn on_sent(
         &mut self,
         event: &Transfer,
@@ -300,7 +303,8 @@ impl ShardLedger {
         Ok((outcome, Disposition::Final))
     }
 
-    /// A payment whose id is known: it is under way, or was asked for before payments had one record, or the book has said all.
+    /// Handles a payment whose id already exists: it is in flight, it predates single-record payments, or the
+    /// book's result is final.
     #[cold]
     fn on_duplicate_send(&self, requested: &Transfer, outcome: Outcome<Status>) -> io::Result<(Outcome<Status>, Disposition)> {
         if let Some(open) = self.cross_shard_transfers.get(requested.id) {
@@ -325,7 +329,7 @@ impl ShardLedger {
         }))
     }
 
-    /// After the reservation of a crossing was tried.
+    /// Handles the outcome of a cross-shard reservation.
     fn on_reserved(
         &mut self,
         event: &Transfer,
@@ -354,8 +358,8 @@ impl ShardLedger {
         })
     }
 
-    /// A payee may have moved to another shard since his transfer was reserved: then another clearing account stands for him,
-    /// and the transfer is the same.
+    /// Recognises a retry whose payee has moved to another shard since the reservation. The clearing account
+    /// then differs, but the transfer is the same.
     fn match_moved_payee(&self, requested: &Transfer, outcome: Outcome<Status>) -> io::Result<Outcome<Status>> {
         if outcome.status != Status::ExistsWithDifferentCreditAccountId {
             return Ok(outcome);
@@ -369,7 +373,7 @@ impl ShardLedger {
         }))
     }
 
-    /// After the post or the void of a crossing's reservation was tried.
+    /// Handles the outcome of posting or voiding a cross-shard reservation.
     fn on_resolved(&mut self, end: &Transfer, outcome: Outcome<Status>) -> io::Result<(Outcome<Status>, Disposition)> {
         if outcome.status == Status::Created {
             let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
@@ -383,7 +387,7 @@ impl ShardLedger {
         Ok((outcome, if is_retry { Disposition::AlreadyInFlight } else { Disposition::Final }))
     }
 
-    /// Source: posts or lets go of what is reserved, as the target said.
+    /// Source shard: posts or voids the reserved amounts according to the target's decisions.
     pub(super) fn decide(&mut self, proposal: u64, target_decisions: &[LegDecision]) -> io::Result<Bytes> {
         let mut settles = Vec::new();
         let mut decisions = SentDecisions::default();
@@ -420,7 +424,7 @@ impl ShardLedger {
         Ok(response.freeze())
     }
 
-    /// What becomes of a reservation that has a record of its own.
+    /// Applies a decision to a reservation that has its own record.
     fn decide_hold(
         &mut self,
         decision: &LegDecision,
@@ -450,7 +454,7 @@ impl ShardLedger {
             .collect();
         let outcomes = self.resolve_pending(proposal, Step::Settle, settles)?;
         for (voids, outcome) in voids.into_iter().zip(outcomes) {
-            // A reservation that lapses at this very moment is released all the same.
+            // A reservation that expires at this exact time is released anyway.
             let expired = voids && outcome.status == Status::PendingTransferExpired;
             if outcome.status != Status::Created && !expired {
                 return Err(invalid_entry(format!(
@@ -462,7 +466,8 @@ impl ShardLedger {
         Ok(())
     }
 
-    /// Payments with one record: it bears the name of who asked, and the client hears of its stamp.
+    /// Settles single-record payments. Each record carries its original caller, and the client receives that
+    /// record's timestamp.
     fn settle_sent(
         &mut self,
         proposal: u64,
@@ -493,7 +498,7 @@ impl ShardLedger {
         Ok(())
     }
 
-    /// Source: those are done.
+    /// Source shard: removes transfers that are complete.
     pub(super) fn remove_completed(&mut self, ids: &[TransferId]) -> Bytes {
         for id in ids {
             let stage = self.cross_shard_transfers.get(*id).map(CrossShardTransfer::stage);
@@ -506,7 +511,8 @@ impl ShardLedger {
         Bytes::new()
     }
 
-    /// Receipts and ends of chains know nothing of crossings: to them, their reservations are not there.
+    /// Applies a command for receipts or chain resolution. These do not support cross-shard transfers, so the
+    /// reservations of such transfers are hidden from them.
     pub(super) fn apply_hiding_cross_shard(
         &mut self,
         proposal: u64,
@@ -547,7 +553,8 @@ impl ShardLedger {
     }
 }
 
-/// What targets have decided of payments with one record: what the book is to do, who asked, and the places of the results.
+/// The targets' decisions on single-record payments: the events for the book, their callers, and the indexes
+/// of their results.
 #[derive(Default)]
 struct SentDecisions {
     events: Vec<Transfer>,
@@ -563,7 +570,8 @@ impl SentDecisions {
     }
 }
 
-/// An event without the marks that only records of the journal bear. Any other unknown one says the same to the book.
+/// Replaces the flags that only journal records may carry with another unknown flag, which the book rejects
+/// in the same way.
 fn without_journal_flags(event: &Transfer) -> Transfer {
     if !event.flags.intersects(TransferFlags::ELSEWHERE) {
         return *event;
@@ -572,7 +580,8 @@ fn without_journal_flags(event: &Transfer) -> Transfer {
     Transfer { flags: event.flags.without(TransferFlags::ELSEWHERE).with(unknown), ..*event }
 }
 
-/// Whether a crossing can be reserved at all: what a book would refuse whatever the payee is, it refuses as it is.
+/// Returns whether a cross-shard transfer can be reserved at all. One that a book would reject regardless of
+/// the payee is passed on unchanged for rejection.
 fn is_well_formed(requested: &Transfer) -> bool {
     let closing = TransferFlags::CLOSING_DEBIT.with(TransferFlags::CLOSING_CREDIT);
     let unsupported_flags = TransferFlags::LINKED.with(TransferFlags::IMPORTED).with(RESOLVES_PENDING);
@@ -583,7 +592,7 @@ fn is_well_formed(requested: &Transfer) -> bool {
         && (reserves || (requested.timeout.is_zero() && !requested.flags.intersects(closing)))
 }
 
-/// The reservation on the source. What concerns the payee's account is the leg's.
+/// Builds the reservation on the source shard. Flags that concern the payee's account belong to the leg.
 pub(super) fn hold(requested: &Transfer, clearing: AccountId) -> Transfer {
     let payee_flags = TransferFlags::BALANCING_CREDIT.with(TransferFlags::CLOSING_CREDIT);
     let flags = steps::plain(requested).flags.without(payee_flags).with(TransferFlags::PENDING);

@@ -1,4 +1,4 @@
-//! How a part of a shard's customers becomes another shard's, as commands in the logs of both.
+//! The commands, in the logs of both shards, that move some of a shard's customers to a new shard.
 //!
 //! ```text
 //! parent   let go      its customers who move can change nothing from here on; what they and others have reserved for each
@@ -9,7 +9,7 @@
 //! parent   go on       accounts of the bank's own, products and day-ends are taken again; and its customers too, if the
 //!                      child was given up before it took over
 //! ```
-//! Each may be taken twice: what is done already changes nothing.
+//! Each command is idempotent.
 
 use super::{ClearingAccounts, ShardLedger, invalid_entry};
 use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
@@ -26,24 +26,24 @@ use std::collections::BTreeMap;
 use std::io;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The numbers of the commands.
+/// The command kind numbers.
 pub mod kind {
-    /// On the parent: these customers are another shard's soon.
+    /// On the parent: releases the customers that will move to the other shard.
     pub const RELEASE: u16 = 272;
-    /// On the child: it serves them.
+    /// On the child: starts serving those customers.
     pub const TAKE_OVER: u16 = 273;
-    /// On the parent: it serves them no more.
+    /// On the parent: stops serving those customers.
     pub const CLOSE: u16 = 274;
-    /// On the parent: the child is known to everybody.
+    /// On the parent: resumes normal operation, now that all nodes know the child.
     pub const RESUME: u16 = 275;
 
-    /// Whether a number is one of these.
+    /// Returns whether a command kind is one of these.
     pub fn is_split_command(number: u16) -> bool {
         (RELEASE..=RESUME).contains(&number)
     }
 }
 
-/// What each of the commands says.
+/// The body of each split command.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct SplitCommand {
@@ -57,7 +57,7 @@ pub struct SplitCommand {
 }
 
 impl SplitCommand {
-    /// Between this shard and another.
+    /// Creates a command for a split between this shard and `other`.
     pub fn new(other: u32, staying: Slots, moving: Slots) -> Self {
         Self { other, reserved: [0; 3], staying, moving }
     }
@@ -66,7 +66,7 @@ impl SplitCommand {
 const CLOSING: TransferFlags = TransferFlags::CLOSING_DEBIT.with(TransferFlags::CLOSING_CREDIT);
 
 impl ShardLedger {
-    /// The same, as the copy that another shard begins with.
+    /// Turns this ledger into the initial copy for another shard.
     #[must_use]
     pub fn copied_for(mut self, number: u32) -> Self {
         self.number = number;
@@ -91,10 +91,10 @@ impl ShardLedger {
         }
     }
 
-    /// Tells the book whom it serves.
+    /// Configures the book with the slots that it serves.
     pub(super) fn apply_slot_ownership(&mut self) {
         let Some(slot_ownership) = &self.slot_ownership else { return };
-        // Nothing lapses in a copy before it has taken over: it is for the parent to tell until then.
+        // Nothing expires in a copy until it has taken over. Until then, the parent decides.
         let deciding =
             if slot_ownership.shard == self.number { slot_ownership.deciding_slots() } else { Slots::NONE };
         self.shard.serve(&slot_ownership.served, &deciding);
@@ -117,8 +117,8 @@ impl ShardLedger {
         Ok(())
     }
 
-    /// What is reserved between a customer who moves and one who stays becomes what it would be, had it been reserved
-    /// between the two shards.
+    /// Converts each reservation between a moving and a staying customer into the equivalent cross-shard
+    /// reservation.
     fn carry_over(&mut self, proposal: u64, command: &SplitCommand) -> io::Result<()> {
         let (pendings, accounts) = (self.shard.book().pendings(), self.shard.book().accounts());
         let is_between = |transfer: &Transfer| {
@@ -152,7 +152,7 @@ impl ShardLedger {
         let mut carried: Vec<(Transfer, CrossShardTransfer)> = Vec::new();
         let mut clearing = ClearingAccounts::default();
         for ((transfer, expires_at), released) in between.iter().zip(released) {
-            // What lapsed at this very moment is over.
+            // A reservation that has just expired is not carried over.
             if released != Status::Created {
                 continue;
             }
@@ -197,8 +197,8 @@ impl ShardLedger {
         Ok(())
     }
 
-    /// The same for what stands for reservations that were allowed before: nothing is judged again, and what they count as spent stays
-    /// as it is. `counted` says when they were.
+    /// Posts transfers that replace previously authorised reservations. They are not checked again, and the
+    /// amounts counted as spent do not change. `counted_times` gives the time at which each was counted.
     fn post_carried_over(
         &mut self,
         proposal: u64,
@@ -220,7 +220,7 @@ impl ShardLedger {
         Ok(statuses)
     }
 
-    /// Any number of transfers, one command after the other.
+    /// Posts any number of transfers as consecutive commands.
     fn post_in_chunks(&mut self, proposal: u64, events: &[Transfer]) -> io::Result<Vec<Status>> {
         let mut statuses = Vec::with_capacity(events.len());
         for chunk in events.chunks(EVENTS_MAX) {
@@ -229,7 +229,8 @@ impl ShardLedger {
         Ok(statuses)
     }
 
-    /// Until a reservation lapses, in whole seconds, of which the last may be a part; zero is for ever.
+    /// Returns the time until a reservation expires, rounded up to whole seconds. Zero means that it never
+    /// expires.
     fn time_left(&self, expires_at: Option<Timestamp>) -> TimeoutSeconds {
         let clock = self.shard.book().clock().get();
         let remaining_ns = expires_at.map_or(0, |at| at.get().saturating_sub(clock).max(1));
@@ -269,14 +270,15 @@ impl ShardLedger {
         Ok(())
     }
 
-    /// A stamp that nothing bears, between what was before and what comes.
+    /// Returns an unused timestamp that separates the events before the split from those after it.
     fn split_timestamp(&mut self, proposal: u64) -> io::Result<u64> {
         let next = self.shard.book().clock().get() + 1;
         self.post(proposal.max(next), &Command::Pulse)?;
         Ok(self.shard.book().clock().get())
     }
 
-    /// An account of the bank's own that has a rule keeps to it with what each shard has; the copy has nothing.
+    /// Drains the available balance of the bank's own balance-constrained accounts in the copy. Each shard
+    /// enforces the constraint on its own part, and the funds stay with the parent.
     fn drain_parent_funds(&mut self, proposal: u64, parent: u32) -> io::Result<()> {
         let accounts = self.shard.book().accounts();
         let mut events = Vec::new();
@@ -349,7 +351,8 @@ impl ShardLedger {
         Ok(())
     }
 
-    /// What of the bank's own accounts others tell: what they had posted by then, and all reservations that others decide.
+    /// Returns the share of the bank's own accounts that other shards report: the amounts posted up to the
+    /// split, and all reservations that other shards decide.
     fn excluded_balances(&self, served: &Slots, posted: impl Fn(&Account) -> (Amount, Amount)) -> Vec<ExcludedBalances> {
         let book = self.shard.book();
         let mut local_pending: BTreeMap<AccountId, [u128; 2]> = BTreeMap::new();
@@ -383,7 +386,7 @@ impl ShardLedger {
     }
 }
 
-/// The bank's own accounts.
+/// Returns the bank's own accounts.
 fn bank_accounts(accounts: &fen_book::accounts::Accounts) -> impl Iterator<Item = (fen_book::AccountSlot, &Account)> {
     let slots = (0..u32::try_from(accounts.len()).unwrap_or(u32::MAX)).map(fen_book::AccountSlot::new);
     let all = slots.map(move |slot| (slot, accounts.get(slot)));

@@ -1,4 +1,4 @@
-//! The steps of a transfer from another shard that the payee's shard takes: it takes the money in, or refuses it for good. See
+//! The target shard's steps of a cross-shard transfer: it credits the money or rejects it permanently. See
 //! `crossing.rs`.
 
 use super::{ClearingAccounts, ShardLedger, invalid_entry};
@@ -16,7 +16,7 @@ use std::io;
 use zerocopy::IntoBytes;
 
 impl ShardLedger {
-    /// Target: takes legs in, or refuses them for good.
+    /// Target shard: posts incoming legs or rejects them permanently.
     pub(super) fn apply_incoming(
         &mut self,
         proposal: u64,
@@ -44,7 +44,7 @@ impl ShardLedger {
         self.open_clearing(proposal, &clearing)?;
         let due = requested.iter().zip(&legs).filter(|(transfer, _)| steps::is_due(transfer));
         let due = due.map(|(_, leg)| leg.id).collect();
-        // The others say by their own ids what they take back.
+        // Other legs keep their original id, which already identifies what they reverse.
         let renamed_legs = legs.iter().zip(requested).filter(|(leg, transfer)| leg.id != transfer.id);
         self.mark_reversals(renamed_legs.map(|(leg, transfer)| (leg.id, transfer)));
         if has_arrivals {
@@ -60,7 +60,7 @@ impl ShardLedger {
                     matches!(outcome.status, Status::Created | Status::Exists | Status::IdAlreadyFailed)
                         || outcome.status.comes_after_the_id();
                 let leg_decision = if decided { self.leg_decision(transfer.id, leg.id)? } else { None };
-                // A leg whose id somebody else has taken is refused without a mark of its own.
+                // A leg whose id is used by another transfer is rejected without a marker of its own.
                 leg_decision.unwrap_or_else(|| LegDecision::new(transfer.id, outcome.status, Amount::ZERO))
             };
             response.extend_from_slice(leg_decision.as_bytes());
@@ -68,8 +68,8 @@ impl ShardLedger {
         Ok(response.freeze())
     }
 
-    /// Target: legs that fail an assertion each time are refused for good, unless they have come in. The book plans nothing of them: their ids
-    /// are marked as used.
+    /// Target shard: permanently rejects legs that deterministically fail an assertion, unless they were
+    /// already posted. The book does not plan them; it only marks their ids as used.
     pub(super) fn abort_legs(&mut self, proposal: u64, requested: &[Transfer]) -> io::Result<Bytes> {
         let has_one_record = |transfer: &Transfer| transfer.flags.contains(TransferFlags::TO_ELSEWHERE);
         let id = |transfer: &Transfer| {
@@ -98,7 +98,7 @@ impl ShardLedger {
         Ok(response.freeze())
     }
 
-    /// What is said of a payment that came in under its own id: the same, however often it comes.
+    /// Returns the decision for a payment that arrived under its own id. Retries get the same decision.
     fn arrival_decision(&self, requested: &Transfer, id: TransferId, status: Status) -> io::Result<LegDecision> {
         let balancing = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
         if status == Status::Created && !requested.flags.intersects(balancing) {
@@ -116,17 +116,17 @@ impl ShardLedger {
             {
                 LegDecision::new(requested.id, Status::Created, record.amount)
             }
-            // The id is somebody else's here.
+            // The id belongs to a different transfer on this shard.
             Some(_) | None => {
                 rejected(if status == Status::Exists { Status::IdAlreadyFailed } else { status })
             }
         })
     }
 
-    /// What was said to a leg; `None` where it never came.
+    /// Returns the decision for a leg, or `None` if it never arrived.
     ///
     /// # Errors
-    /// History cannot be read.
+    /// Returns an error if the history cannot be read.
     pub fn leg_decision(&self, transfer: TransferId, leg: TransferId) -> io::Result<Option<LegDecision>> {
         let Some(record) = self.find(leg)? else { return Ok(None) };
         if record.is_transfer() {
@@ -135,7 +135,7 @@ impl ShardLedger {
         Ok(Some(LegDecision::new(transfer, stored_rejection(&record), Amount::ZERO)))
     }
 
-    /// Target: posts or voids legs that reserve.
+    /// Target shard: posts or voids pending legs.
     pub(super) fn resolve_legs(&mut self, proposal: u64, ends: &[LegEnd]) -> io::Result<Bytes> {
         let end = |end: &LegEnd| Transfer {
             id: step_id(end.id, Step::LegEnd),
@@ -158,13 +158,13 @@ impl ShardLedger {
     }
 }
 
-/// Why a leg was refused, as the mark of its id keeps it.
+/// Returns the rejection status stored in the marker of a leg's id.
 fn stored_rejection(marker: &Transfer) -> Status {
     let stored = u16::try_from(marker.user_data_32).ok().and_then(Status::from_number);
     stored.filter(|status| *status != Status::Created).unwrap_or(Status::IdAlreadyFailed)
 }
 
-/// The leg on the target. It never lapses by itself: the source decides.
+/// Builds the leg on the target shard. It never expires by itself, because the source decides.
 pub(super) fn leg(requested: &Transfer, clearing: AccountId) -> Transfer {
     let payer_flags = TransferFlags::BALANCING_DEBIT.with(TransferFlags::CLOSING_DEBIT);
     Transfer {
@@ -183,7 +183,7 @@ fn inject_bugs(leg: Transfer, proposal: u64) -> Transfer {
     if is_injected(Bug::LostInClearing) {
         return Transfer { amount: Amount::new(leg.amount.get().max(2) - 1), ..leg };
     }
-    // An id that follows from the moment of asking.
+    // The injected bug derives the id from the time of the request.
     let id = TransferId::new(leg.id.get() ^ u128::from(proposal >> 20));
     if is_injected(Bug::LegTwice) { Transfer { id, ..leg } } else { leg }
 }

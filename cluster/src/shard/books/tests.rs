@@ -1,4 +1,5 @@
-//! Two books that were one, against one that never was split: the same customers, payments, reservations, loans and days.
+//! Compares a ledger that is split into two shards with one that is never split, given the same customers,
+//! payments, reservations, loans and days.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -26,7 +27,7 @@ use std::sync::Arc;
 
 const CNY: LedgerCode = LedgerCode::new(156);
 const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
-/// One of the bank's own that must not be overdrawn.
+/// One of the bank's own accounts that must not be overdrawn.
 const POOL: AccountId = AccountId::new((u64::MAX as u128) << 64 | 2);
 const SECOND: u64 = 1_000_000_000;
 const CUSTOMERS: u128 = 12;
@@ -36,12 +37,12 @@ fn customer(number: u128) -> AccountId {
     AccountId::new((number + 1) << 64 | 1)
 }
 
-/// A shard's number.
+/// Returns the shard number for an index.
 fn number(index: usize) -> u32 {
     u32::try_from(index + 1).unwrap()
 }
 
-/// The upper half of the slots.
+/// Returns the upper half of the slots.
 fn moving() -> Slots {
     let mut slots = Slots::NONE;
     for slot in 2_048..4_096 {
@@ -68,7 +69,7 @@ fn shard_on(disk: &Arc<dyn Disk>, dir: &str) -> (PageStore, Arc<Journal>) {
     )
 }
 
-/// What a member of the child begins with.
+/// Makes the copy that a replica of the child starts from.
 fn copy(books: &mut ShardLedger, number: u32) -> ShardLedger {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     let (mut store, journal) = shard_on(&disk, "copy");
@@ -97,7 +98,7 @@ fn copy(books: &mut ShardLedger, number: u32) -> ShardLedger {
     )
 }
 
-/// One or two shards of the same bank.
+/// A bank with one or two shards.
 struct Bank {
     shards: Vec<ShardLedger>,
     now: u64,
@@ -128,12 +129,12 @@ impl Bank {
         self.shards[shard].apply(self.now, number, &aligned.as_bytes()[..body.len()]).unwrap()
     }
 
-    /// Who serves a customer.
+    /// Returns the index of the shard that serves a customer.
     fn home(&self, account: AccountId) -> usize {
         usize::from(self.shards.len() > 1 && moving().holds(account))
     }
 
-    /// A transfer or the end of one, as its client hears of it in the end.
+    /// Submits a transfer, post or void, and returns the final status that its client would receive.
     fn pay(&mut self, event: Transfer) -> Status {
         let original = self.submitted.get(&event.pending_id).copied().unwrap_or(event);
         let shard = usize::from(self.shards.len() > 1 && moving().has(keeper(&original).unwrap()));
@@ -158,7 +159,7 @@ impl Bank {
         }
     }
 
-    /// Takes every step between the shards; what was decided.
+    /// Runs all pending cross-shard steps and returns the decisions.
     fn settle(&mut self) -> BTreeMap<TransferId, Status> {
         let mut decided = BTreeMap::new();
         for source in (0..self.shards.len()).cycle().take(2 * self.shards.len()) {
@@ -183,7 +184,7 @@ impl Bank {
         decided
     }
 
-    /// A loan command in its JSON, on the shard of a customer, or on all.
+    /// Applies a JSON loan command on one customer's shard, or on all shards.
     fn loans(&mut self, customer_number: Option<u128>, json: &str) -> Vec<Bytes> {
         let command = parse_command(&fen_json::parse(json).unwrap()).unwrap();
         let body = if let ExecCommand::PutProducts(products) = &command {
@@ -202,7 +203,7 @@ impl Bank {
         shards.map(|shard| self.apply(shard, book_kind::LOANS, &body.encode())).collect()
     }
 
-    /// Everybody has a loan, and some of it is paid back.
+    /// Gives every customer a loan, part of which is repaid.
     fn lend(&mut self) {
         self.loans(None, PRODUCT_JSON);
         for number in 0..CUSTOMERS {
@@ -242,7 +243,7 @@ impl Bank {
         self.settle();
     }
 
-    /// The second half of the customers gets a shard of its own; what happens meanwhile is asked for in between.
+    /// Moves the second half of the customers to a new shard, running `between_steps` between the steps.
     fn split_shard(&mut self, mut between_steps: impl FnMut(&mut Self)) {
         let command = SplitCommand::new(2, staying(), moving());
         self.apply(0, split_order::RELEASE, command.as_bytes());
@@ -258,7 +259,7 @@ impl Bank {
         }
         self.shards.push(child);
         self.apply(0, split_order::RESUME, command.as_bytes());
-        // What comes late of a shard split that is over changes nothing.
+        // A late command from a completed split changes nothing.
         let before = self.shards[0].digest();
         self.apply(0, split_order::RELEASE, command.as_bytes());
         assert_eq!(self.shards[0].digest(), before);
@@ -298,7 +299,7 @@ fn repay(id: u128, customer_number: u128, amount: u128) -> String {
     format!(r#"{{"op":"repay","id":"{id}","loan_id":"{}","amount":"{amount}"}}"#, 900 + customer_number)
 }
 
-/// Does the same to a bank of one shard and to one that is split on the way.
+/// Applies the same event to an unsplit bank and a split one, and compares the results.
 fn assert_same_result(unsplit: &mut Bank, split: &mut Bank, event: Transfer) {
     assert_eq!(split.pay(event), unsplit.pay(event), "{event:?}");
 }
@@ -309,7 +310,7 @@ fn assert_same_state(unsplit: &Bank, split: &Bank) {
         let view = |bank: &Bank| {
             let book = bank.shards[bank.home(customer(number))].shard().book();
             let view = book.loans().view(900 + number, book.accounts());
-            // What the bank collects has ids of the moment.
+            // Ignore the effects: the ids of automatic collections depend on the time.
             view.map(|view| fen_ledger::LoanView { effects: Vec::new(), ..view })
         };
         assert!(view(unsplit).is_some());
@@ -328,7 +329,7 @@ fn assert_same_state(unsplit: &Bank, split: &Bank) {
     for books in split.shards.iter().chain(&unsplit.shards) {
         let shard = books.shard();
         assert_eq!(shard.audit().faults, Vec::<String>::new());
-        // What members add up before they are compared serves more than one comparison.
+        // The totals that replicas compute before a comparison can be reused for several comparisons.
         let mut sealed = SealedAudit::new(shard);
         sealed.add_up(&shard.audit_place(0));
         for _ in 0..2 {
@@ -347,7 +348,7 @@ fn split_shards_match_an_unsplit_ledger() {
     let [s, t] = [stays[0], stays[1]].map(customer);
     unsplit.lend();
     split.lend();
-    // Reserved before: between all kinds of parties, some for a while only.
+    // Reservations made before the split, between all kinds of parties. Some have a timeout.
     let reserved = [
         reserve(0, pay(1, f, s, 10)),
         reserve(0, pay(2, s, f, 20)),
@@ -378,7 +379,7 @@ fn split_shards_match_an_unsplit_ledger() {
     });
     assert_same_state(&unsplit, &split);
 
-    // Known ids are known, whichever shards serve payer and payee by now.
+    // Existing ids are recognised, whichever shards now serve payer and payee.
     for event in reserved {
         assert_same_result(&mut unsplit, &mut split, event);
     }
@@ -405,7 +406,7 @@ fn split_shards_match_an_unsplit_ledger() {
     assert_same_result(&mut unsplit, &mut split, end(51, 7, Some(70)));
     assert_same_state(&unsplit, &split);
 
-    // Loans are repaid where they went, days are closed on both, and other borrowers come.
+    // Loans are repaid on their new shards, days are closed on both, and further borrowers are added.
     for (day, number) in ["2026-01-21", "2026-02-03", "2026-02-28"].into_iter().zip(0_u128..) {
         for bank in [&mut unsplit, &mut split] {
             for customer_number in [moves[0], stays[0]] {
@@ -415,7 +416,7 @@ fn split_shards_match_an_unsplit_ledger() {
         }
         assert_same_state(&unsplit, &split);
     }
-    // What the parent's part of a pool has, the child cannot spend a second time.
+    // The child cannot spend the parent's share of a pool a second time.
     assert_eq!(split.pay(pay(61, POOL, f, 400)), Status::ExceedsCredits);
     assert_eq!(split.pay(pay(62, POOL, s, 400)), Status::Created);
 }
@@ -455,7 +456,7 @@ fn reservation_expiring_during_split_is_released_on_both_shards() {
         let mut bank = Bank::new();
         assert_eq!(bank.pay(reserve(3, pay(1, payer, payee, 10))), Status::Created);
         bank.split_shard(|bank| bank.now += 5 * SECOND);
-        // As leaders do: time is made to pass only where the books ask for it.
+        // Like a leader, advance time only on shards that have an expiry due.
         for shard in 0..bank.shards.len() {
             if bank.shards[shard].next_expiry().is_some_and(|at| at <= bank.now) {
                 bank.apply(shard, book_kind::PULSE, &[]);
@@ -476,7 +477,7 @@ fn timestamps_that_ran_ahead_converge_monotonically() {
     let clock = |bank: &Bank| bank.shards[0].shard().book().clock().get();
     bank.advance_seconds(1);
     let started = bank.now;
-    // For a moment somebody leads whose clock is an hour ahead.
+    // A node whose clock is an hour ahead is briefly the leader.
     bank.advance_seconds(3_600);
     bank.now = started;
     let held = |bank: &Bank| bank.sum(customer(1))[2];

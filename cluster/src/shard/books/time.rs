@@ -1,42 +1,48 @@
-//! Which time a shard's books have, from what its leaders propose.
+//! Derives a shard's ledger time from the times that its leaders propose.
 //!
-//! Stamps rise along the log whatever the leaders' clocks say, so a leader whose clock was ahead leaves its time to the books. What
-//! then? If the books waited until real time has come so far, a reservation of five seconds would be held for an hour. If they
-//! went on as fast as real time, they would be ahead for ever, and statements would name the wrong hour.
+//! Timestamps increase along the log regardless of the leaders' clocks, so a leader whose clock was ahead
+//! leaves the ledger time ahead. If ledger time then stopped until real time caught up, a five-second
+//! reservation would be held for an hour. If it advanced at the rate of real time, it would stay ahead
+//! forever, and statements would show the wrong hour.
 //!
-//! **The choice.** While the books are ahead, their time goes half as fast as the leaders' clocks. So it never stands still and never
-//! goes back, an hour is made up for within two, and a reservation lapses late, by its own length at most, and never early: the one who
-//! reserved money keeps it for as long as he was promised.
+//! **The choice.** While ledger time is ahead, it advances at half the rate of the leaders' clocks. It
+//! therefore never stops or goes backwards, and an hour of skew is recovered within two hours. A reservation
+//! never expires early and is late by at most its own duration, so funds stay reserved for as long as was
+//! promised.
 //!
-//! The time that was proposed last is state of the books, since it takes two proposals to know how much time has passed.
+//! The last proposed time is part of the ledger's state, because elapsed time is the difference between two
+//! proposals.
 
-/// The behaviour from which on this holds; before, time stood still until the leaders' clocks had come so far.
+/// The first behaviour version with this rule. Previously, ledger time stopped until the leaders' clocks
+/// caught up.
 pub(super) const SINCE: u16 = 2;
 
-/// The behaviour from which on the digest of the books leaves their time out. All members have to know it, or their digests differ.
+/// The first behaviour version whose ledger digest excludes the time. All replicas must use the same rule, or
+/// their digests differ.
 pub(super) const NOT_IN_DIGEST_SINCE: u16 = 5;
 
-/// See the module.
+/// The state that slews ledger time. See the module documentation.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct ClockSlew {
-    /// What was proposed last, in nanoseconds since 1970; nought before the first.
+    /// The last proposed time in nanoseconds since the Unix epoch, or 0 before the first proposal.
     pub(crate) proposed: u64,
 }
 
 impl ClockSlew {
-    /// The books' next time, where they have `clock` and a leader proposes its own.
+    /// Returns the next ledger time, given the current ledger time `clock` and a leader's proposal.
     pub(super) fn next(&mut self, clock: u64, proposal: u64) -> u64 {
-        // Before the first proposal nobody knows how much time has passed. One that goes back is another leader's.
+        // Elapsed time is unknown before the first proposal. A proposal that goes backwards comes from
+        // another leader.
         let elapsed = if self.proposed == 0 { 0 } else { proposal.saturating_sub(self.proposed) };
         self.proposed = proposal;
         proposal.max(clock.saturating_add(elapsed / 2))
     }
 
-    /// What a leader's clock shows when the books, which have `clock` now, come to `then`.
+    /// Returns the time on a leader's clock at which ledger time, currently `clock`, reaches `target`.
     pub(super) fn wall_time_at(self, clock: u64, target: u64) -> u64 {
         let ahead = if self.proposed == 0 { 0 } else { clock.saturating_sub(self.proposed) };
         let remaining = target.saturating_sub(clock);
-        // Where they meet before, time goes on as it does everywhere.
+        // If the clocks converge before then, ledger time equals real time.
         if remaining >= ahead { target } else { self.proposed.saturating_add(remaining.saturating_mul(2)) }
     }
 }
@@ -53,7 +59,7 @@ mod tests {
         let start = 1_000 * HOUR;
         let mut slew = ClockSlew::default();
         let mut clock = slew.next(start, start);
-        // For a moment somebody leads whose clock is an hour ahead.
+        // A node whose clock is an hour ahead is briefly the leader.
         clock = slew.next(clock, start + HOUR + SECOND);
         assert_eq!(clock, start + HOUR + SECOND);
         let mut now = start + 2 * SECOND;

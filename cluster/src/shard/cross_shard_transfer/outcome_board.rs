@@ -1,5 +1,5 @@
-//! The board between a shard's machine and the tasks of its node: how much is on its way, that there is work, and
-//! who waits to hear what became of a transfer.
+//! Shared state between a shard's state machine and its node's tasks: the number of transfers in flight, a
+//! work notification, and the listeners that wait for transfer outcomes.
 
 use crate::shard::cross_shard_transfer::table::CrossShardTable;
 use fen_api::records::PackedResult;
@@ -11,23 +11,23 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
-/// What is waited for.
+/// The event that a listener waits for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Milestone {
-    /// The target's word, and what the source made of it.
+    /// The target's decision and the source's resulting status.
     Decision,
-    /// That a leg which reserved has ended.
+    /// The end of a pending leg.
     End,
 }
 
-/// What was told to one who waits: the place of each in his list, and the result.
+/// The results delivered to a listener, each with its index in the listener's list.
 type DeliveredResults = Vec<(usize, PackedResult)>;
 
-/// One who waits for all that a batch has under way. Dropped, he waits no more.
+/// Waits for all in-flight transfers of a batch. Dropping it cancels the wait.
 pub struct OutcomeListener {
     waiting: Arc<Mutex<WaitingListeners>>,
     number: u64,
-    /// His rows among all that are waited for.
+    /// This listener's rows in the shared table.
     rows: Vec<RowNumber>,
     inbox: Arc<OutcomeInbox>,
 }
@@ -38,24 +38,25 @@ struct OutcomeInbox {
     notify: Notify,
 }
 
-/// One thing that somebody waits for.
+/// One event that a listener waits for.
 #[derive(Clone, Copy)]
 struct AwaitedMilestone {
     id: TransferId,
     milestone: Milestone,
-    /// Who waits; no two listeners ever have one number. Nobody any more where it is zero.
+    /// The listener's unique number, or zero if the row is free.
     listener: u64,
     position: usize,
-    /// Its neighbours among those who wait for the same: the index knows the first one alone.
+    /// The neighbours in the list of rows that wait for the same event. The index contains only the first.
     previous: Option<RowNumber>,
     next: Option<RowNumber>,
 }
 
-/// The number of a row, counted from one.
+/// A one-based row number.
 type RowNumber = NonZeroU32;
 
-/// Who waits for what, found by the transfer's id: payments come in thousands, so each costs a row and no memory of its own. A batch may
-/// name one reservation thousands of times, so those who wait for the same are a chain.
+/// All waiting listeners, indexed by transfer id. Payments arrive by the thousand, so each costs one row and
+/// no separate allocation. A batch may name one reservation thousands of times, so the rows that wait for the
+/// same event form a linked list.
 #[derive(Default)]
 struct WaitingListeners {
     inboxes: HashMap<u64, Arc<OutcomeInbox>>,
@@ -107,7 +108,7 @@ impl WaitingListeners {
         awaited
     }
 
-    /// The first of those who wait for this.
+    /// Returns the first row that waits for this event.
     fn first(&self, id: TransferId, milestone: Milestone) -> Option<RowNumber> {
         let is_match = |row| {
             let awaited = RowNumber::new(row).map(|row| &self.rows[index_of(row)]);
@@ -116,7 +117,7 @@ impl WaitingListeners {
         self.index.find(hash_of(id.get()), is_match).and_then(RowNumber::new)
     }
 
-    /// Takes out one who waits for this, if there is one.
+    /// Removes and returns one row that waits for this event, if any.
     fn take(&mut self, id: TransferId, milestone: Milestone) -> Option<AwaitedMilestone> {
         self.first(id, milestone).map(|row| self.remove(row))
     }
@@ -128,7 +129,7 @@ impl WaitingListeners {
     }
 }
 
-/// See the module.
+/// Shared state between a shard's state machine and its node's tasks. See the module documentation.
 #[derive(Default)]
 pub struct OutcomeBoard {
     open: AtomicUsize,
@@ -142,7 +143,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl OutcomeBoard {
-    /// The machine tells how its crossings stand.
+    /// Publishes the state of the machine's cross-shard transfers.
     pub fn publish(&self, crossings: &CrossShardTable) {
         self.open.store(crossings.len(), Ordering::Relaxed);
         if self.turns.swap(crossings.last_sequence(), Ordering::Relaxed) != crossings.last_sequence() {
@@ -150,17 +151,17 @@ impl OutcomeBoard {
         }
     }
 
-    /// How many crossings are open.
+    /// Returns the number of open cross-shard transfers.
     pub fn open(&self) -> usize {
         self.open.load(Ordering::Relaxed)
     }
 
-    /// Waits until a crossing has come to wait for a step.
+    /// Waits until a cross-shard transfer is ready for its next step.
     pub async fn work(&self) {
         self.work.notified().await;
     }
 
-    /// From now on the caller hears when this node has settled any of these.
+    /// Registers a listener that is notified when this node settles any of these events.
     pub fn listen(&self, milestones: &[(TransferId, Milestone)]) -> OutcomeListener {
         let inbox = Arc::new(OutcomeInbox::default());
         let mut waiting = locked(&self.waiting);
@@ -175,7 +176,7 @@ impl OutcomeBoard {
         OutcomeListener { waiting: self.waiting.clone(), number, rows, inbox }
     }
 
-    /// Tells all who wait.
+    /// Delivers results to all listeners that wait for them.
     pub fn deliver(&self, results: Vec<(Milestone, TransferId, PackedResult)>) {
         if results.is_empty() {
             return;
@@ -184,7 +185,7 @@ impl OutcomeBoard {
         if waiting.inboxes.is_empty() {
             return;
         }
-        // What is settled together was mostly asked for together.
+        // Transfers that settle together were usually submitted together.
         let (mut listener, mut batch) = (0, DeliveredResults::new());
         for (milestone, id, result) in results {
             while let Some(awaited) = waiting.take(id, milestone) {
@@ -207,7 +208,7 @@ impl OutcomeInbox {
 }
 
 impl OutcomeListener {
-    /// What was told since this was asked last, as soon as there is something.
+    /// Waits for new results and returns all that arrived since the last call.
     pub async fn recv(&self) -> DeliveredResults {
         loop {
             let results = std::mem::take(&mut *locked(&self.inbox.delivered));
@@ -218,7 +219,7 @@ impl OutcomeListener {
         }
     }
 
-    /// The same, if there is something already.
+    /// Returns the results that have already arrived, without waiting.
     #[cfg(test)]
     pub fn try_recv(&self) -> DeliveredResults {
         std::mem::take(&mut *locked(&self.inbox.delivered))
@@ -230,7 +231,7 @@ impl Drop for OutcomeListener {
         let mut waiting = locked(&self.waiting);
         waiting.inboxes.remove(&self.number);
         for row in &self.rows {
-            // Most have been told, and their rows may be somebody else's by now.
+            // Most results have been delivered, and their rows may now belong to another listener.
             if waiting.rows[index_of(*row)].listener == self.number {
                 waiting.remove(*row);
             }
@@ -259,7 +260,7 @@ mod tests {
         let second = board.listen(&[decision(2), decision(3)]);
         board.deliver(vec![(Milestone::Decision, id(2), result(7)), (Milestone::Decision, id(9), result(8))]);
         assert_eq!((received(&first), received(&second)), (vec![(1, 7)], vec![(0, 7)]));
-        // The places of what was told are another's now, and he keeps them when the first one waits no more.
+        // The delivered rows now belong to another listener, which keeps them when the first one is dropped.
         let third = board.listen(&[decision(2), decision(1)]);
         drop(first);
         let deliver_one = |milestone, number, status| board.deliver(vec![(milestone, id(number), result(status))]);
@@ -278,7 +279,7 @@ mod tests {
         let milestones = vec![(hold, Milestone::Decision); 8_189];
         let listeners = [board.listen(&milestones), board.listen(&milestones[..3]), board.listen(&milestones)];
         assert_eq!(locked(&board.waiting).index.len(), 1);
-        // The first ones go, those in the middle and the last ones hear of it.
+        // Drop the first listener; the middle and last ones still receive the result.
         let [first, second, third] = listeners;
         drop(first);
         board.deliver(vec![(Milestone::End, hold, result(1)), (Milestone::Decision, hold, result(7))]);

@@ -1,12 +1,12 @@
-//! Who asked for the payments that are open, each name once: history tells it with a payment's record, which comes when its target has
-//! decided.
+//! Interned names of the requesters of open payments. History stores the name with a payment's record, which
+//! is created once the target has decided.
 
 use std::collections::BTreeMap;
 
-/// The number of nobody who was named.
+/// The number of an anonymous requester.
 pub const ANONYMOUS: u32 = 0;
 
-/// See the module. Part of the shard's replicated state.
+/// Interned requester names, which are part of the shard's replicated state. See the module documentation.
 #[derive(Default)]
 pub struct RequesterNames {
     names: Vec<String>,
@@ -14,18 +14,18 @@ pub struct RequesterNames {
 }
 
 impl RequesterNames {
-    /// As a checkpoint keeps them.
+    /// Restores the names from a checkpoint.
     pub fn restore(names: Vec<String>) -> Self {
         let numbers = names.iter().cloned().zip(1..).collect();
         Self { names, numbers }
     }
 
-    /// All of them, in the order of their numbers.
+    /// Returns all names, ordered by number.
     pub fn all(&self) -> &[String] {
         &self.names
     }
 
-    /// The number of a name, which it gets here if it has none.
+    /// Returns the number of a name, assigning one if the name is new.
     pub fn intern(&mut self, name: &str) -> u32 {
         if name.is_empty() {
             return ANONYMOUS;
@@ -39,13 +39,13 @@ impl RequesterNames {
         number
     }
 
-    /// The name with a number; empty for nobody.
+    /// Returns the name with this number, or an empty string for an anonymous requester.
     pub fn name(&self, number: u32) -> &str {
         let index = usize::try_from(number).ok().and_then(|number| number.checked_sub(1));
         index.and_then(|index| self.names.get(index)).map_or("", String::as_str)
     }
 
-    /// Nothing is open any more.
+    /// Clears the names once no payment is open.
     pub fn clear(&mut self) {
         if !self.names.is_empty() {
             *self = Self::default();

@@ -1,5 +1,5 @@
-//! Submits batches with transfers that cross: puts them into the source's log and waits until they are
-//! decided. Runs where the source's leader is; the caller retries when it was cut off.
+//! Submits batches with cross-shard transfers: appends them to the source's log and waits until they are
+//! decided. Runs on the source's leader; the caller retries if it is interrupted.
 
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -15,12 +15,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 use zerocopy::IntoBytes;
 
-/// How long one call waits while this node leads: as long as a call that names no deadline.
+/// How long one call waits while this node is the leader. Equal to the timeout of a call without a deadline.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// How often is looked whether it does.
+/// How often to check that this node is still the leader.
 const LEADERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// What an event may have to wait for.
+/// Reports the milestones that an event may have to wait for.
 fn milestones(event: &Transfer, mut visit: impl FnMut(TransferId, Milestone)) {
     let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
     if steps::unmark_cross_shard(event).is_some() {
@@ -28,17 +28,18 @@ fn milestones(event: &Transfer, mut visit: impl FnMut(TransferId, Milestone)) {
     } else if event.flags.intersects(ends) {
         visit(event.pending_id, Milestone::Decision);
         visit(event.pending_id, Milestone::End);
-        // What was reserved before its payer or payee got a shard of his own goes by another id.
+        // A reservation made before its payer or payee moved to another shard has a different id.
         visit(step_id(event.pending_id, Step::Hold), Milestone::End);
     }
 }
 
-/// What became known of the events that are asked for: a result for each matter, the first to tell counts.
+/// The outcomes received for the submitted events: one result per milestone, of which the first delivery
+/// counts.
 struct AwaitedOutcomes {
     listener: OutcomeListener,
-    /// By the listener's places: which event, and what of it.
+    /// The event and milestone for each position in the listener's list.
     positions: Vec<(usize, Milestone)>,
-    /// By event, its decision and its end.
+    /// The decision and the end of each event.
     received: Vec<[Option<PackedResult>; 2]>,
 }
 
@@ -54,7 +55,7 @@ impl AwaitedOutcomes {
         Self { listener: board.listen(&all), positions, received: vec![[None; 2]; events.len()] }
     }
 
-    /// What became of an event, once that is known.
+    /// Waits for an event to reach a milestone and returns the result.
     async fn wait_for(&mut self, event: usize, milestone: Milestone) -> PackedResult {
         loop {
             if let Some(result) = self.received[event][milestone as usize] {
@@ -68,7 +69,7 @@ impl AwaitedOutcomes {
     }
 }
 
-/// Answers a batch of `out`: every result is final, or [`Word::Known`].
+/// Executes a batch of `out`. Every result is final or [`Disposition::Known`].
 pub(crate) async fn submit_cross_shard(
     proposer: &Proposer,
     board: &OutcomeBoard,
@@ -92,7 +93,7 @@ fn timed_out() -> ServeError {
     ServeError::Unavailable("a transfer between shards is still under way".to_owned())
 }
 
-/// Ends when nobody will hear anything here any more, or it has taken too long.
+/// Completes when this node loses leadership and can deliver no more results, or when the timeout expires.
 async fn aborted(proposer: &Proposer) -> ServeError {
     let deadline = Instant::now() + TIMEOUT;
     loop {
@@ -107,7 +108,7 @@ async fn aborted(proposer: &Proposer) -> ServeError {
     }
 }
 
-/// Some of a batch's events.
+/// Encodes the selected events of a batch.
 fn records_of(events: &[Transfer], indexes: &[usize]) -> Bytes {
     let mut body = BytesMut::with_capacity(indexes.len() * size_of::<Transfer>());
     for index in indexes {
@@ -128,7 +129,7 @@ async fn run_batch(
     let mut final_results: Vec<Option<(PackedResult, Disposition)>> = vec![None; events.len()];
     let mut remaining: Vec<usize> = (0..events.len()).collect();
     while !remaining.is_empty() {
-        // Before it is asked, so that no answer is missed.
+        // Listen before submitting, so that no result is missed.
         let mut outcomes = AwaitedOutcomes::listen(board, events, &remaining);
         let body = if remaining.len() == events.len() { batch.clone() } else { records_of(events, &remaining) };
         let command = PackedCommand { kind: kind::OUT, body };
@@ -168,7 +169,7 @@ async fn run_batch(
     Ok(final_results.into_iter().flatten().collect())
 }
 
-/// A transfer's result, as its first caller hears it or as a later one does.
+/// Adjusts a transfer's result for a caller that is either the first or a retry.
 fn result_for_caller(result: PackedResult, disposition: Disposition) -> PackedResult {
     if disposition != Disposition::AlreadyInFlight {
         return result;
@@ -176,7 +177,7 @@ fn result_for_caller(result: PackedResult, disposition: Disposition) -> PackedRe
     PackedResult { status: status_on_retry(result.status), ..result }
 }
 
-/// The status that a retry hears.
+/// Returns the status that a retry receives.
 pub(crate) fn status_on_retry(first: u16) -> u16 {
     match Status::from_number(first) {
         Some(Status::Created) => Status::Exists.number(),

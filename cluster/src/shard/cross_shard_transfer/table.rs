@@ -1,4 +1,4 @@
-//! The crossings that are open on their source shard: part of the shard's replicated state.
+//! The table of open cross-shard transfers on their source shard. It is part of the shard's replicated state.
 
 use crate::shard::cross_shard_transfer::requesters::RequesterNames;
 use fen_book::slots::{SlotIndex, hash_of};
@@ -9,55 +9,57 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hint::black_box;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// Crossings that may be open on one shard, reserved ones included. A checkpoint copies all of them at once: 10 MiB.
+/// The maximum number of open cross-shard transfers per shard, including reservations. A checkpoint copies
+/// them all at once, which is 10 MiB.
 pub const OPEN_MAX: usize = 65_536;
 
-/// The number of the table in a checkpoint.
+/// The table's id in a checkpoint.
 pub const TABLE: u16 = 256;
 
-/// So many places of crossings that wait no more are kept at least.
+/// The number of stale queue entries that is tolerated before the queue is compacted.
 const STALE_ENTRIES_MIN: usize = 1_024;
 
 const PAGE_HEADER_BYTES: usize = 16;
 const PER_PAGE: usize = (PAGE_BYTES - PAGE_HEADER_BYTES) / size_of::<CrossShardTransfer>();
 
-/// Which step comes next.
+/// The stage of a cross-shard transfer, which determines its next step.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub enum Stage {
-    /// The target has to decide.
+    /// Waiting for the target shard's decision.
     Out = 1,
-    /// Both sides hold a reservation; the client or time ends it.
+    /// Reserved on both sides, until the client ends it or it expires.
     Reserved = 2,
-    /// The source has posted; the leg has to be posted.
+    /// Posted on the source; the target's leg must still be posted.
     Posting = 3,
-    /// The source has released; the leg has to be voided.
+    /// Released on the source; the target's leg must still be voided.
     Voiding = 4,
 }
 
-/// One open crossing.
+/// An open cross-shard transfer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct CrossShardTransfer {
-    /// What was asked for, with the amount that is reserved and the stamp of the reservation. A payment that has one record on each side
-    /// bears [`TransferFlags::TO_ELSEWHERE`].
+    /// The requested transfer, with the reserved amount and the reservation's timestamp. A payment with one
+    /// record on each side has [`TransferFlags::TO_ELSEWHERE`] set.
     pub transfer: Transfer,
-    /// While posting: how much. While such a payment is out: the number of [who asked](AskerNames) for it.
+    /// The amount to post, in the posting stage. For an undecided single-record payment, the index of its
+    /// [initiator](RequesterNames).
     pub posted: Amount,
-    /// When a reservation lapses; zero is never.
+    /// The expiry time of a reservation, or zero for none.
     pub expires_at: u64,
-    /// The payee's shard when it was asked for: the clearing account is that of this pair.
+    /// The payee's shard at the time of the request, which determines the shard pair's clearing account.
     pub target: u32,
     stage: u8,
     reserved: u8,
-    /// The payer's shard then, where it is not the one that has this.
+    /// The payer's shard at that time, if it differs from the shard that holds this entry.
     source: [u8; 2],
 }
 
 const _: () = assert!(size_of::<CrossShardTransfer>() == 160);
 
 impl CrossShardTransfer {
-    /// A transfer that has just been reserved on its source.
+    /// Creates the entry for a transfer that was just reserved on its source shard.
     pub fn out(transfer: Transfer, target: u32) -> Self {
         let expiry =
             if transfer.timeout.is_zero() { None } else { transfer.timestamp.checked_after(transfer.timeout) };
@@ -66,20 +68,21 @@ impl CrossShardTransfer {
         Self { transfer, posted: Amount::ZERO, expires_at, target, stage, reserved: 0, source: [0; 2] }
     }
 
-    /// The same, begun on that shard.
+    /// Sets the shard on which the transfer started.
     #[must_use]
     pub fn with_source(self, source: u32) -> Self {
         let source = u16::try_from(source).expect("a shard's number has twelve bits");
         Self { source: source.to_le_bytes(), ..self }
     }
 
-    /// The payer's shard when it began, told by the one that has it.
+    /// Returns the payer's shard at the start of the transfer. `local_shard` is the shard that holds this
+    /// entry.
     pub fn source(&self, local_shard: u32) -> u32 {
         let source = u32::from(u16::from_le_bytes(self.source));
         if source == 0 { local_shard } else { source }
     }
 
-    /// The same, reserved on both sides at that moment.
+    /// Marks the transfer as reserved on both sides at `timestamp`.
     #[must_use]
     pub fn reserved_at(self, timestamp: Timestamp) -> Self {
         let source = self.source;
@@ -87,7 +90,7 @@ impl CrossShardTransfer {
         Self { stage: Stage::Reserved as u8, source, ..reserved }
     }
 
-    /// Which step comes next.
+    /// Returns the current stage.
     pub fn stage(&self) -> Stage {
         match self.stage {
             1 => Stage::Out,
@@ -97,23 +100,23 @@ impl CrossShardTransfer {
         }
     }
 
-    /// A payment that has one record on each side, asked for by the one with this number.
+    /// Creates the entry for a payment with one record on each side, given the index of its initiator.
     pub fn single_record(transfer: Transfer, target: u32, initiator: u32) -> Self {
         let transfer = Transfer { flags: transfer.flags.with(TransferFlags::TO_ELSEWHERE), ..transfer };
         Self { posted: Amount::new(u128::from(initiator)), ..Self::out(transfer, target) }
     }
 
-    /// Whether it is one.
+    /// Returns whether this is a payment with one record on each side.
     pub fn has_one_record(&self) -> bool {
         self.transfer.flags.contains(TransferFlags::TO_ELSEWHERE)
     }
 
-    /// The number of who asked for it, if it is one.
+    /// Returns the initiator's index of a single-record payment.
     pub fn initiator(&self) -> u32 {
         u32::try_from(self.posted.get()).unwrap_or_default()
     }
 
-    /// Whether both sides only reserve.
+    /// Returns whether the transfer only reserves funds on both sides.
     pub fn is_reservation(&self) -> bool {
         self.transfer.flags.contains(TransferFlags::PENDING)
     }
@@ -121,20 +124,22 @@ impl CrossShardTransfer {
 
 struct CrossShardRow {
     entry: CrossShardTransfer,
-    /// Its place among those that wait for a step; not part of the state. Zero where it waits for none.
+    /// The sequence number in the queue of transfers awaiting a step, or zero if it is not queued. Not part
+    /// of the replicated state.
     sequence: u64,
 }
 
-/// See the module.
+/// The open cross-shard transfers of a source shard.
 #[derive(Default)]
 pub struct CrossShardTable {
     rows: Vec<Option<CrossShardRow>>,
     index: SlotIndex,
     free: Vec<u32>,
     expiries: BTreeSet<(u64, TransferId)>,
-    /// Those that wait for a step, by rising turn, each with its row; some of them have gone on since.
+    /// The queue of transfers awaiting a step, as ascending sequence numbers with their rows. Some entries
+    /// are stale.
     due: VecDeque<(u64, u32)>,
-    /// How many of them still wait.
+    /// The number of queue entries that are not stale.
     due_len: usize,
     last_sequence: u64,
     initiators: RequesterNames,
@@ -145,44 +150,44 @@ fn row_index(slot: u32) -> usize {
 }
 
 impl CrossShardTable {
-    /// How many are open.
+    /// Returns the number of open transfers.
     pub fn len(&self) -> usize {
         self.index.len()
     }
 
-    /// Whether none is open.
+    /// Returns whether no transfer is open.
     pub fn is_empty(&self) -> bool {
         self.index.is_empty()
     }
 
-    /// How often a crossing has come to wait for a step since the machine was started.
+    /// Returns how many times a transfer was queued for a step since the state machine started.
     pub fn last_sequence(&self) -> u64 {
         self.last_sequence
     }
 
-    /// Who asked for them.
+    /// Returns the initiators of the open transfers.
     pub fn initiators(&self) -> &RequesterNames {
         &self.initiators
     }
 
-    /// Takes them back in, as a checkpoint keeps them.
+    /// Restores the initiator names from a checkpoint.
     pub fn restore_initiators(&mut self, names: Vec<String>) {
         self.initiators = RequesterNames::restore(names);
     }
 
-    /// The same, to be changed.
+    /// Returns the initiators mutably.
     pub fn initiators_mut(&mut self) -> &mut RequesterNames {
         &mut self.initiators
     }
 
-    /// All of them, in order of their ids.
+    /// Iterates over all open transfers in id order.
     pub fn iter(&self) -> impl Iterator<Item = &CrossShardTransfer> {
         let mut all: Vec<&CrossShardTransfer> = self.rows.iter().flatten().map(|row| &row.entry).collect();
         all.sort_unstable_by_key(|entry| entry.transfer.id);
         all.into_iter()
     }
 
-    /// What is on its way, or reserved for it, by ledger.
+    /// Returns the amounts in flight or reserved, by ledger.
     pub fn in_flight(&self) -> BTreeMap<LedgerCode, Total> {
         let mut sums: BTreeMap<LedgerCode, Total> = BTreeMap::new();
         for row in self.rows.iter().flatten() {
@@ -200,12 +205,13 @@ impl CrossShardTable {
         self.rows.get(row_index(slot))?.as_ref()
     }
 
-    /// The open crossing of a transfer.
+    /// Returns the open entry for a transfer id.
     pub fn get(&self, id: TransferId) -> Option<&CrossShardTransfer> {
         self.row(self.find(id)?).map(|row| &row.entry)
     }
 
-    /// Those that wait for a step and came after `turn`, oldest first, with their turns.
+    /// Iterates over the queued transfers with a sequence number above `sequence`, oldest first, with their
+    /// sequence numbers.
     pub fn due_after(&self, sequence: u64) -> impl Iterator<Item = (u64, &CrossShardTransfer)> {
         let first = self.due.partition_point(|(queued, _)| *queued <= sequence);
         self.due.range(first..).filter_map(|(sequence, slot)| {
@@ -214,12 +220,12 @@ impl CrossShardTable {
         })
     }
 
-    /// How many wait for a step.
+    /// Returns the number of transfers awaiting a step.
     pub fn due_len(&self) -> usize {
         self.due_len
     }
 
-    /// Brings near what is known of a few payments, so that finding one does not wait for the memory of the one before.
+    /// Prefetches the entries of several payments, so that their cache misses overlap.
     pub fn prefetch(&self, ids: &(impl Iterator<Item = TransferId> + Clone)) {
         let hashes = || ids.clone().map(|id| hash_of(id.get()));
         black_box(hashes().fold(0, |acc, hash| acc ^ self.index.peek(hash)));
@@ -227,7 +233,7 @@ impl CrossShardTable {
         black_box(rows.fold(0, |acc, row| acc ^ row.sequence ^ row.entry.expires_at));
     }
 
-    /// Opens a crossing.
+    /// Opens a cross-shard transfer.
     pub fn insert(&mut self, entry: CrossShardTransfer) {
         let id = entry.transfer.id;
         assert!(self.find(id).is_none(), "a crossing is opened once");
@@ -240,7 +246,7 @@ impl CrossShardTable {
         self.enqueue(slot);
     }
 
-    /// Moves a crossing on.
+    /// Moves a transfer to another stage.
     pub fn advance(&mut self, id: TransferId, stage: Stage, posted: Amount) {
         let slot = self.find(id).expect("an open crossing is moved on");
         let row = self.rows[row_index(slot)].as_mut().expect("what is indexed has a row");
@@ -248,7 +254,7 @@ impl CrossShardTable {
         self.enqueue(slot);
     }
 
-    /// Forgets a crossing.
+    /// Removes a transfer from the table.
     pub fn remove(&mut self, id: TransferId) {
         let Some(slot) = self.find(id) else { return };
         self.index.remove(hash_of(id.get()), slot);
@@ -263,7 +269,8 @@ impl CrossShardTable {
         }
     }
 
-    /// Keeps those that `keep` gives back, as it gives them; answers the ids of the others.
+    /// Replaces each transfer with the result of `keep`. Removes those for which it returns `None`, and
+    /// returns their ids.
     pub fn retain(&mut self, keep: impl Fn(&CrossShardTransfer) -> Option<CrossShardTransfer>) -> Vec<TransferId> {
         let mut removed = Vec::new();
         let mut retained = Vec::new();
@@ -281,7 +288,7 @@ impl CrossShardTable {
         removed
     }
 
-    /// Puts a crossing where its stage wants it.
+    /// Puts a transfer into the step queue or the expiry index, according to its stage.
     fn enqueue(&mut self, slot: u32) {
         let row = self.rows[row_index(slot)].as_mut().expect("an open crossing has a row");
         self.due_len -= usize::from(row.sequence != 0);
@@ -303,7 +310,7 @@ impl CrossShardTable {
                 }
             }
         }
-        // One that waits for long does not keep the places of all that came and went behind it.
+        // Compact the queue, so that one long-waiting transfer does not retain the stale entries behind it.
         if self.due.len() > 2 * self.due_len + STALE_ENTRIES_MIN {
             let rows = &self.rows;
             let is_queued =
@@ -312,21 +319,21 @@ impl CrossShardTable {
         }
     }
 
-    /// After a command: where nothing is open, nobody has asked for anything.
+    /// Clears the initiator names if no transfer is open. Called after each command.
     pub fn clear_unused_initiators(&mut self) {
         if self.is_empty() {
             self.initiators.clear();
         }
     }
 
-    /// The reservations that the book has let lapse, and that are still open here. One whose payer is about to be another
-    /// shard's stays open past its time.
+    /// Returns the reservations that have expired in the book but are still open here. One whose payer is
+    /// about to move to another shard stays open past its expiry.
     pub fn expired(&self, book: &Book) -> impl Iterator<Item = TransferId> {
         let due = self.expiries.range(..=(book.clock().get(), TransferId::MAX));
         due.map(|(_, id)| *id).filter(|id| book.pendings().get(*id).is_none())
     }
 
-    /// From now on the legs of those have to be voided.
+    /// Moves expired reservations to the voiding stage, so that their legs are voided.
     pub fn void_expired(&mut self, book: &Book) {
         if self.expiries.is_empty() {
             return;
@@ -336,7 +343,7 @@ impl CrossShardTable {
         }
     }
 
-    /// The table as pages of a checkpoint.
+    /// Serialises the table as checkpoint pages.
     pub fn pages(&self) -> Vec<Vec<u8>> {
         let all: Vec<CrossShardTransfer> = self.iter().copied().collect();
         let page = |chunk: &[CrossShardTransfer]| {
@@ -350,7 +357,7 @@ impl CrossShardTable {
         all.chunks(PER_PAGE).map(page).collect()
     }
 
-    /// Takes a page back in; in words, why it cannot be one.
+    /// Restores one checkpoint page. Returns an error message if it is invalid.
     pub fn restore(&mut self, page: &[u8]) -> Result<(), String> {
         let corrupt = || "a page of open crossings does not hold what it says".to_owned();
         let (count, _) = page.split_first_chunk::<8>().ok_or_else(corrupt)?;

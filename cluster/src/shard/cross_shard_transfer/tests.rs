@@ -1,4 +1,5 @@
-//! Three shards' books, and whatever can happen to the steps between them: late, lost, taken twice, out of order.
+//! Tests with three shards' ledgers, in which the steps between them are delayed, lost, duplicated and
+//! reordered.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -30,7 +31,7 @@ const SHARDS: u32 = 3;
 const CUSTOMERS: u32 = 4;
 const SECOND: u64 = 1_000_000_000;
 
-/// Aligned bytes, as the machine gives them to the books.
+/// Passes aligned bytes to the ledger, as the state machine does.
 fn aligned(body: &[u8], apply: impl FnOnce(&[u8]) -> Bytes) -> Bytes {
     let mut buffer = vec![0_u128; body.len().div_ceil(16)];
     buffer.as_mut_bytes()[..body.len()].copy_from_slice(body);
@@ -40,11 +41,11 @@ fn aligned(body: &[u8], apply: impl FnOnce(&[u8]) -> Bytes) -> Bytes {
 struct Environment {
     books: Vec<ShardLedger>,
     now: u64,
-    /// Steps whose answers are still to come, or come again.
+    /// Step responses that are still to be delivered or redelivered.
     decisions: Vec<(u32, Bytes)>,
 }
 
-/// Customer `number` of a shard. The last one of each lives in another currency.
+/// Returns the account of customer `number` on a shard. Each shard's last customer uses a different currency.
 fn customer(shard: u32, number: u32) -> AccountId {
     AccountId::new((u128::from(shard) << 64) | (u128::from(number) + 1))
 }
@@ -87,7 +88,7 @@ impl Environment {
         environment
     }
 
-    /// The same by the newest rules.
+    /// Creates an environment with the newest behaviour version.
     fn newest() -> Self {
         let mut environment = Self::new();
         (1..=SHARDS).for_each(|shard| environment.set_behaviour(shard, Behaviour::NEWEST));
@@ -113,7 +114,7 @@ impl Environment {
         results.map(|(result, progress)| (Status::from_number(result.status).unwrap(), progress)).collect()
     }
 
-    /// Takes the next step of one crossing; its answer may be delivered, kept, or both.
+    /// Runs the next step of one cross-shard transfer. Its response is delivered, saved for later, or both.
     fn step(&mut self, source: u32, index: usize, delivery: u32) {
         let due = self.shard_books(source).due_after(0, 100);
         let Some((_, entry)) = due.get(index % due.len().max(1)).copied() else { return };
@@ -148,7 +149,7 @@ impl Environment {
         }
     }
 
-    /// Until nothing waits for a step.
+    /// Runs steps until none is pending.
     fn settle(&mut self) {
         for index in 0..self.decisions.len() {
             self.deliver_late(index);
@@ -164,7 +165,8 @@ impl Environment {
         self.shard_books(shard).shard().find_record(id).unwrap().filter(Transfer::is_transfer)
     }
 
-    /// Debits equal credits everywhere, clearing adds up to nothing, and what left a payer is what reached a payee.
+    /// Asserts that debits equal credits on every shard, the clearing accounts net to zero, and payees
+    /// received what payers sent.
     fn check(&self, sent: &[(u32, u32, Transfer)]) {
         for books in &self.books {
             assert_eq!(books.shard().audit().faults, Vec::<String>::new());
@@ -236,7 +238,7 @@ fn flagged(flags: TransferFlags, transfer: Transfer) -> Transfer {
     Transfer { flags, ..transfer }
 }
 
-/// Splitmix: as random as a story needs.
+/// A SplitMix generator, which is random enough for these scenarios.
 fn next_random(seed: &mut u64) -> u32 {
     *seed = seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
     let mut bits = *seed;
@@ -245,11 +247,11 @@ fn next_random(seed: &mut u64) -> u32 {
     u32::try_from((bits ^ (bits >> 31)) >> 33).unwrap()
 }
 
-/// A random transfer from one shard to another.
+/// Generates a random cross-shard transfer.
 fn random_transfer(seed: &mut u64, id: u128) -> (u32, u32, Transfer) {
     let source = next_random(seed) % SHARDS + 1;
     let target = (source + next_random(seed) % (SHARDS - 1)) % SHARDS + 1;
-    // Sometimes a currency that does not fit, or an account that is not there.
+    // Sometimes picks a mismatched currency or a missing account.
     let (payer, payee) = (next_random(seed) % CUSTOMERS, next_random(seed) % (CUSTOMERS + 1));
     let flags = match next_random(seed) % 8 {
         0..=2 => TransferFlags::PENDING,
@@ -269,7 +271,7 @@ fn run_scenario(mut seed: u64) {
     let mut environment = Environment::new();
     let mut sent: Vec<(u32, u32, Transfer)> = Vec::new();
     let mut end_id = 1 << 100;
-    // Some begin by earlier rules, and one shard after the other comes to the newest.
+    // Some scenarios start with an earlier behaviour version and upgrade one shard after another.
     let upgrade_at = if next_random(&mut seed).is_multiple_of(2) { 0 } else { next_random(&mut seed) % 40 };
     for event in 0..120 {
         environment.now += u64::from(next_random(&mut seed)) % SECOND;
@@ -383,7 +385,7 @@ fn rejections_match_local_statuses_and_are_final() {
         let recorded = environment.shard_books(2).leg_decision(transfer.id, step_id(transfer.id, Step::Leg)).unwrap();
         if status == Status::Created {
             assert_eq!(retry, (Status::Exists, Disposition::Known));
-            // Its payee has moved meanwhile.
+            // The payee has moved in the meantime.
             assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 3)])[0], retry);
             let more = Transfer { amount: Amount::new(111), ..transfer };
             let more = environment.out(1, &[steps::mark_cross_shard(&more, 3)])[0];
@@ -396,7 +398,7 @@ fn rejections_match_local_statuses_and_are_final() {
             assert_eq!(retry, (expected, Disposition::Final));
         }
     }
-    // Opened after it was refused: the refusal stands.
+    // Opening the account afterwards does not change the rejection.
     let account = Account { id: missing, ledger: CNY, code: Code::new(1), ..Account::default() };
     environment.apply(2, book_kind::CREATE_ACCOUNTS, account.as_bytes());
     let stale = Transfer { timestamp: Timestamp::new(5), ..plain(102, anna, missing, 10) };
@@ -416,7 +418,7 @@ fn reservation_is_held_and_ended_on_both_shards() {
     let end = |id, flags, amount| {
         flagged(flags, Transfer { pending_id: TransferId::new(1), ..plain(id, anna, bea, amount) })
     };
-    // A post that comes with the reservation waits for it.
+    // A post in the same batch as its reservation waits for it.
     let post = end(2, TransferFlags::POST_PENDING_TRANSFER, 150);
     let progress: Vec<Disposition> =
         environment.out(1, &[steps::mark_cross_shard(&pending, 2), post]).into_iter().map(|(_, progress)| progress).collect();
@@ -460,11 +462,11 @@ fn reserve_and_void_batch_can_be_retried_at_any_stage() {
     let retry_now = (Status::PendingTransferNotFound, Disposition::RetryNow);
     assert_eq!(environment.out(1, &[hold, void]), [(Status::Created, Disposition::InFlight), retry_later]);
     assert_eq!(environment.out(1, &[hold, void]), [(Status::Exists, Disposition::AlreadyInFlight), retry_later]);
-    // What the payer's shard refuses, nobody will ever decide.
+    // A transfer that the payer's shard rejects will never be decided.
     assert_eq!(environment.out(1, &[unfunded, void_unfunded]), [(Status::ExceedsCredits, Disposition::Final), retry_now]);
     assert_eq!(environment.out(1, &[void_unfunded]), [(Status::PendingTransferNotFound, Disposition::Final)]);
     environment.settle();
-    // Reserved on both sides by now, for every caller.
+    // The transfer is now reserved on both sides, for every caller.
     assert_eq!(environment.out(1, &[hold, void]), [(Status::Exists, Disposition::Final), retry_now]);
     assert_eq!(environment.out(1, &[void]), [(Status::Created, Disposition::InFlight)]);
     environment.settle();
@@ -479,7 +481,7 @@ fn balancing_transfer_is_limited_by_both_sides() {
     let all = flagged(TransferFlags::BALANCING_DEBIT, plain(1, anna, bea, u128::MAX));
     assert_eq!(run_to_decision(&mut environment, 1, 2, all), Status::Created);
     assert_eq!(environment.shard_books(1).shard().book().account(anna).unwrap().debits_posted.get(), 1_000);
-    // Bea has 2,000 in credits and no debits: there is no room for more under a balancing credit.
+    // Bea has 2,000 in credits and no debits, so a balancing credit moves nothing.
     let carla = customer(1, 1);
     let none = flagged(TransferFlags::BALANCING_CREDIT, plain(2, carla, bea, 300));
     assert_eq!(run_to_decision(&mut environment, 1, 2, none), Status::Created);
@@ -515,7 +517,7 @@ fn table_round_trips_through_pages() {
     }
 }
 
-/// A client has taken the ids of steps before they come to them.
+/// A client has already used the ids that the steps would get.
 #[test]
 fn payment_completes_when_step_ids_are_taken() {
     let mut environment = Environment::newest();
@@ -529,12 +531,12 @@ fn payment_completes_when_step_ids_are_taken() {
     };
     occupy_step_ids(&mut environment, 1, 71, Step::Settle);
     assert_eq!(run_to_decision(&mut environment, 1, 2, plain(71, anna, bea, 100)), Status::Created);
-    // The payee's shard has no id for the money to come in under: the payer has it back.
+    // The id for the incoming leg is taken on the payee's shard, so the payer's funds are released.
     let local = plain(72, customer(2, 1), customer(2, 2), 1);
     assert_eq!(environment.out(2, &[local]), [(Status::Created, Disposition::Final)]);
     let rejected = run_to_decision(&mut environment, 1, 2, plain(72, anna, bea, 10));
     assert!(rejected.tells_of_the_id(), "{rejected}");
-    // Reserved, and the ids are taken while it is open.
+    // The ids are taken while the reservation is open.
     let pending = flagged(TransferFlags::PENDING, plain(73, anna, bea, 400));
     assert_eq!(run_to_decision(&mut environment, 1, 2, pending), Status::Created);
     occupy_step_ids(&mut environment, 1, 73, Step::Settle);

@@ -1,7 +1,9 @@
-//! Writes a shard's checkpoints beside the machine, which only copies changed pages between its jobs.
+//! Writes a shard's checkpoints in the background. The state machine only copies changed pages between its
+//! jobs.
 //!
-//! **Invariants.** Pages are handed over once, so there is one checkpoint at a time, and one that fails ends the machine.
-//! Where nobody may wait (a simulation has one thread) all pages are gathered first, and written in one go.
+//! **Invariants.** Each page is handed over once, so only one checkpoint runs at a time, and a failed one
+//! stops the state machine. If blocking is not allowed (a simulation has one thread), all pages are collected
+//! first and then written at once.
 
 use crossbeam_channel::{Receiver, Sender, TryRecvError, TrySendError, bounded, unbounded};
 use fen_book::snapshot::TablePage;
@@ -14,19 +16,19 @@ use fen_store::journal::Journal;
 use std::io;
 use std::sync::Arc;
 
-/// Pages taken from the book at once: 2 MiB.
+/// The number of pages copied from the book per step, 2 MiB in total.
 const PAGES_PER_STEP: usize = 32;
-/// Steps that may wait for the disk.
+/// The number of steps that may be queued for the disk.
 const STEPS_MAX: usize = 4;
 
-/// See the module.
+/// The state machine's handle to the background checkpoint writer.
 pub(super) struct CheckpointWriter {
     writer: BackgroundWorker<Job>,
     may_block: bool,
     in_progress: Option<InProgress>,
 }
 
-/// A checkpoint for the writer.
+/// A checkpoint job for the writer.
 struct Job {
     header: Vec<u8>,
     chunk: u32,
@@ -38,33 +40,33 @@ struct Job {
 struct InProgress {
     meta: SnapshotMark,
     chunk: u32,
-    /// Until the writer has all pages.
+    /// The page channel, until the writer has all pages.
     pages: Option<Sender<CheckpointWork>>,
-    /// What the writer had no place for.
+    /// The work item that did not fit into the channel.
     next: Option<CheckpointWork>,
-    /// Until the pages are gathered, where nobody may wait.
+    /// The job, held back until all pages are collected if blocking is not allowed.
     job: Option<Box<Job>>,
     done: Receiver<io::Result<Arc<Generation>>>,
 }
 
-/// A checkpoint that is in force.
+/// A checkpoint that is complete and durable.
 pub(super) struct DurableCheckpoint {
     pub(super) meta: SnapshotMark,
     pub(super) chunk: u32,
     pub(super) generation: Arc<Generation>,
 }
 
-/// How far it is.
+/// The progress of a checkpoint.
 pub(super) enum CheckpointStep {
     Durable(DurableCheckpoint),
-    /// There is more to hand over.
+    /// More pages remain to be handed over.
     More,
     /// The writer is busy.
     Waiting,
 }
 
 impl CheckpointWriter {
-    /// Starts the writer. `sealed` is rung when the journal has another chunk.
+    /// Starts the writer. `sealed` is notified when the journal has a new chunk.
     pub(super) fn start(
         executor: &Executor,
         mut store: PageStore,
@@ -82,15 +84,15 @@ impl CheckpointWriter {
                 )),
                 Err(error) => Err(io::Error::other(error)),
             };
-            // The machine has gone; the checkpoint stays.
+            // If the state machine is gone, the checkpoint is still valid.
             drop(job.done.send(result));
         };
         let writer = executor.spawn_background("fen-checkpoint", 1, work)?;
         Ok(Self { writer, may_block: executor.may_block_on_workers(), in_progress: None })
     }
 
-    /// Begins a checkpoint of a shard that was frozen with this header and these first pages; `header` is what goes to
-    /// disk.
+    /// Starts a checkpoint of a frozen shard, given its frozen header and first pages. `header` is the header
+    /// that is written to disk.
     pub(super) fn begin(
         &mut self,
         (frozen, pages): (&CheckpointHeader, Vec<TablePage>),
@@ -113,7 +115,7 @@ impl CheckpointWriter {
         Ok(())
     }
 
-    /// Hands over some more pages, or hears that all is in force.
+    /// Hands over more pages, or reports that the checkpoint is durable.
     pub(super) fn step(&mut self, shard: &mut Shard) -> io::Result<CheckpointStep> {
         let Some(in_progress) = &mut self.in_progress else {
             return Err(io::Error::other("no checkpoint is under way"));
@@ -130,7 +132,7 @@ impl CheckpointWriter {
                     in_progress.next = Some(next);
                     return Ok(CheckpointStep::Waiting);
                 }
-                // The writer has failed, and says why below.
+                // The writer has failed; its error is received below.
                 Err(TrySendError::Disconnected(_)) => in_progress.pages = None,
             }
         }

@@ -1,8 +1,9 @@
-//! A shard of a standby site: its own log holds the entries of the log that it follows, as they were, with their stamps and times.
+//! A shard on a standby site. Its own log holds the entries of the followed log unchanged, with their
+//! timestamps and log times.
 //!
-//! **Invariants.** Each entry that is followed counts once, and in its order: an entry that comes again is passed. While a log is followed
-//! nothing else changes the books; the entry that ends it is the last of its kind. All of that is state of the books' checkpoint, so every
-//! member sees the same.
+//! **Invariants.** Each followed entry is applied once and in order; a duplicate is skipped. While a log is
+//! followed nothing else changes the ledger, and no followed entry is applied after the one that ends
+//! following. This state is part of the checkpoint, so it is the same on every replica.
 
 use super::{ShardMachine, TIME_PAGE, log_time_in};
 use crate::entry_batch::{self, Origin};
@@ -19,12 +20,12 @@ use std::io;
 use std::ops::Range;
 use tokio::task::coop::unconstrained;
 
-/// Where in the [`TIME_PAGE`] the last entry is that was followed; 0 where none is.
+/// The byte range in the [`TIME_PAGE`] that holds the index of the last followed entry, or 0 for none.
 const FOLLOWED_INDEX_RANGE: Range<usize> = 16..24;
-/// Entries on their way to a majority at once.
+/// The maximum number of proposals in flight.
 const IN_FLIGHT_MAX: usize = 32;
 
-/// The latest log time up to where a checkpoint holds the log, 0 where none was known; and where it is in a log that it follows.
+/// Reads a checkpoint's latest log time (0 if unknown) and its position in the followed log.
 pub(super) fn read_times(checkpoint: &Generation) -> io::Result<(u64, Option<u64>)> {
     let mut page = vec![0; PAGE_BYTES];
     if !checkpoint.read(TIME_PAGE, &mut page).map_err(io::Error::other)? {
@@ -34,18 +35,18 @@ pub(super) fn read_times(checkpoint: &Generation) -> io::Result<(u64, Option<u64
     Ok((log_time_in(&page), Some(index).filter(|index| *index != 0)))
 }
 
-/// Has a checkpoint's [`TIME_PAGE`] say that a log is followed behind this entry, or none.
+/// Sets or clears the last followed entry in a checkpoint's [`TIME_PAGE`].
 pub(crate) fn set_followed(page: &mut [u8], followed: Option<u64>) {
     page[FOLLOWED_INDEX_RANGE].copy_from_slice(&followed.unwrap_or(0).to_le_bytes());
 }
 
 impl ShardMachine {
-    /// The shard serves by itself from now on: for books that no log is followed into any more.
+    /// Stops following, so that the shard serves clients itself from now on.
     pub(crate) fn stop_following(&mut self) {
         self.followed = None;
     }
 
-    /// The answer to an entry that is not to be applied.
+    /// Returns the response for an entry that must be skipped, or `None` if it is to be applied.
     pub(super) fn skip_response(&mut self, entry_batch: &Bytes) -> Option<MachineResponse> {
         match (entry_batch::origin(entry_batch), self.followed) {
             (Origin::Own, None) => None,
@@ -64,7 +65,7 @@ impl ShardMachine {
     }
 }
 
-/// Time may be asked to pass, for that is how a node finds out whether the shard can commit. Nobody is let in who asks for anything else.
+/// Rejects every command except a pulse, which a node uses to check that the shard can commit.
 fn reject_commands(entry_batch: &Bytes) -> MachineResponse {
     let mut responses = BytesMut::new();
     for command in entry_batch::unpack(entry_batch.clone()).unwrap_or_default() {
@@ -74,17 +75,17 @@ fn reject_commands(entry_batch: &Bytes) -> MachineResponse {
     MachineResponse(responses.freeze())
 }
 
-/// What the leader of a shard is to enter of the log that it follows.
+/// Entries of the followed log for a shard's leader to propose.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct FollowedEntries {
-    /// In the order of that log.
+    /// The entries, in the order of the followed log.
     pub(crate) entries: Vec<EntryBatch>,
-    /// Whether that is the end of it.
+    /// Whether the followed log ends after them.
     pub(crate) is_end: bool,
 }
 
 impl FollowedEntries {
-    /// For the way to the leader.
+    /// Encodes the entries for sending to the leader.
     pub(crate) fn encode(&self) -> Bytes {
         let mut bytes = BytesMut::new();
         bytes.put_u8(u8::from(self.is_end));
@@ -113,12 +114,14 @@ impl FollowedEntries {
     }
 }
 
-/// Proposes entries in their order, some at once. One that overtook another would be passed by the machine, and so would all behind it.
+/// Proposes entries in order, with pipelining. The state machine would skip an entry that overtook another,
+/// and all entries after it.
 async fn propose_in_order<T, E>(entries: Vec<EntryBatch>, propose: impl Fn(EntryBatch) -> T) -> Result<(), E>
 where
     T: Future<Output = Result<MachineResponse, E>>,
 {
-    // A task that has done much at once is made to pause by tokio, which then wakes those of its futures that wait in reverse.
+    // Bypass tokio's cooperative scheduling: after it forces a busy task to yield, it wakes the waiting
+    // futures in reverse order.
     let proposals = entries.into_iter().map(|entry| unconstrained(propose(entry)));
     let mut results = stream::iter(proposals).buffered(IN_FLIGHT_MAX);
     while let Some(result) = results.next().await {
@@ -128,7 +131,8 @@ where
 }
 
 impl Proposer {
-    /// Enters what is followed. The last entry that the shard has of that log then, or 0 where it follows none, and where its feed ends.
+    /// Proposes followed entries. Returns the shard's last entry of the followed log (0 if it follows none)
+    /// and the end of its feed.
     pub(crate) async fn follow(&self, request: Bytes) -> Result<Bytes, ServeError> {
         let malformed = || ServeError::Rejected("entries of a log that cannot be read".to_owned());
         let FollowedEntries { mut entries, is_end } = FollowedEntries::decode(request).ok_or_else(malformed)?;

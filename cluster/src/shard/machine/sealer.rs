@@ -1,5 +1,6 @@
-//! Turns full chunks into segments, so that the machine's own worker need not. A full disk is waited for, but not by the machine: reads have their
-//! turn behind its work. Behind it another helper merges the index: that may take seconds, for which no payment waits.
+//! Seals full chunks into segments, off the state machine's thread. On a full disk the sealer waits but the
+//! state machine does not, because reads queue behind its jobs. A second worker then merges the index, which
+//! may take seconds and delays no payment.
 
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, unbounded};
 use fen_book::Chunk;
@@ -13,28 +14,29 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-/// Full chunks that may wait; the machine waits with one more.
+/// The number of full chunks that may be queued before the state machine blocks.
 const CHUNKS_MAX: usize = 2;
-/// How often a machine that waits looks whether the disk is full.
+/// How often a blocked state machine checks whether the disk is full.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// See the module.
+/// The state machine's handle to the background sealer.
 pub(super) struct Sealer {
     chunks: BackgroundWorker<Arc<Chunk>>,
     sealed: Receiver<Result<u32, String>>,
-    /// What was heard of sealed chunks, and not asked for yet.
+    /// Sealing results that were received but not yet consumed.
     results: VecDeque<Result<u32, String>>,
-    /// Chunks that were handed over, and of which nothing was heard yet.
+    /// The number of submitted chunks without a result yet.
     in_flight: usize,
-    /// Chunks that are still to be handed over. While the disk is full there can be as many as the log had room for.
+    /// Chunks that are not submitted yet. While the disk is full, this can grow to as many as fitted into the
+    /// log.
     backlog: VecDeque<Arc<Chunk>>,
     disk_space: DiskSpace,
-    /// The chunk at which the checkpoint in force begins; index runs are merged up to it.
+    /// The first chunk of the current checkpoint. Index runs are merged up to it.
     checkpoint_chunk: Arc<AtomicU32>,
 }
 
 impl Sealer {
-    /// Starts it. What is answered beside it is rung whenever the journal has another chunk.
+    /// Starts the sealer. The returned receiver is notified whenever the journal has a new chunk.
     pub(super) fn start(
         executor: &Executor,
         journal: Arc<Journal>,
@@ -53,7 +55,8 @@ impl Sealer {
                 Some(result) => result.map(|()| number).map_err(|error| error.to_string()),
                 None => Err("the disk is full: a segment of the journal cannot be written".to_owned()),
             };
-            // The machine has gone; what is sealed stays sealed. One ring is enough for all that came before it.
+            // If the state machine is gone, the chunk stays sealed. One notification covers all earlier
+            // chunks.
             drop((done.send(result), notify_sender.try_send(number)));
             merger.offer(());
         };
@@ -62,7 +65,7 @@ impl Sealer {
         Ok((Self { chunks, sealed, results, in_flight: 0, backlog, disk_space: space_handle, checkpoint_chunk }, notify_receiver))
     }
 
-    /// Has a chunk sealed. Waits while as many as agreed wait already, unless the disk is full.
+    /// Submits a chunk for sealing. Blocks while the queue is full, unless the disk is full.
     pub(super) fn seal(&mut self, chunk: Arc<Chunk>) -> io::Result<()> {
         self.backlog.push_back(chunk);
         self.submit_backlog()?;
@@ -79,7 +82,7 @@ impl Sealer {
         Ok(())
     }
 
-    /// Hands over as many as find a place: one is worked on, the others wait.
+    /// Submits as many chunks as fit: one in progress and the rest queued.
     fn submit_backlog(&mut self) -> io::Result<()> {
         while self.in_flight <= CHUNKS_MAX {
             let Some(chunk) = self.backlog.pop_front() else { break };
@@ -94,7 +97,7 @@ impl Sealer {
         self.results.push_back(sealed);
     }
 
-    /// A chunk that was sealed meanwhile.
+    /// Returns the next chunk that has been sealed, if any.
     pub(super) fn poll_sealed(&mut self) -> io::Result<Option<u32>> {
         while let Ok(sealed) = self.sealed.try_recv() {
             self.record_result(sealed);
@@ -103,13 +106,14 @@ impl Sealer {
         self.results.pop_front().transpose().map_err(io::Error::other)
     }
 
-    /// A checkpoint is in force that begins at this chunk.
+    /// Records that the current checkpoint starts at this chunk.
     pub(super) fn set_checkpoint_chunk(&self, chunk: u32) {
         self.checkpoint_chunk.store(chunk, Ordering::Release);
     }
 }
 
-/// Merges index runs whenever it is called. Merging can wait until there is room: it is tried again behind the next chunk.
+/// Starts a worker that merges index runs when triggered. On a full disk the merge is retried after the next
+/// chunk.
 fn start_merger(
     executor: &Executor,
     journal: Arc<Journal>,
@@ -130,7 +134,7 @@ fn start_merger(
 }
 
 fn seal(journal: &Journal, chunk: &Chunk) -> Result<(), JournalError> {
-    // After a restart the log is replayed from the checkpoint, and what was sealed since is sealed already.
+    // After a restart the log is replayed from the checkpoint, so the chunk may be sealed already.
     if journal.chunks() <= chunk.number {
         journal.seal(chunk, &touched_ids(chunk))?;
     }

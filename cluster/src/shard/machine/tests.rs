@@ -1,4 +1,4 @@
-//! A shard's machine by itself: what it tells those who wait.
+//! Tests of a shard's state machine in isolation: the notifications that it sends to waiters.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -26,7 +26,7 @@ pub(crate) fn account(id: AccountId) -> Account {
     Account { id, ledger: CNY, code: Code::new(1), ..Account::default() }
 }
 
-/// A payment of the bank's.
+/// Builds a payment from the bank's account.
 pub(crate) fn pay(id: u128, credit: AccountId, flags: TransferFlags) -> Transfer {
     Transfer {
         id: TransferId::new(id),
@@ -40,7 +40,7 @@ pub(crate) fn pay(id: u128, credit: AccountId, flags: TransferFlags) -> Transfer
     }
 }
 
-/// Nobody waits for anybody.
+/// A schedule without delays.
 struct NoDelay;
 
 impl LatencyModel for NoDelay {
@@ -49,7 +49,7 @@ impl LatencyModel for NoDelay {
     }
 }
 
-/// An empty shard without threads.
+/// Creates an empty shard that uses no threads.
 pub(crate) fn machine() -> ShardMachine {
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
     let shard_folder = ShardDir::open(disk, PathBuf::from("shards/1")).unwrap();
@@ -57,7 +57,7 @@ pub(crate) fn machine() -> ShardMachine {
     ShardMachine::open(1, Release::CURRENT.behaviour, executor, shard_folder, &DiskSpace::default()).unwrap()
 }
 
-/// An entry of its log with one command.
+/// Applies a log entry with one command.
 pub(crate) fn apply(machine: &mut ShardMachine, index: u64, kind: u16, body: &[u8]) {
     let mut packer = Packer::default();
     packer.add(&PackedCommand { kind, body: Bytes::copy_from_slice(body) });

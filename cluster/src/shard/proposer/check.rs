@@ -1,4 +1,5 @@
-//! What may enter a shard's log: commands that every member can read, within their limits.
+//! Validates commands before they enter a shard's log: every replica must be able to decode them, and they
+//! must be within their limits.
 
 use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::error::ServeError;
@@ -13,7 +14,7 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::non_money::BODY_MAX;
 use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
-/// Nothing enters the log that the machine could not read.
+/// Rejects any command that the state machine could not decode.
 pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
     if steps::kind::is_step(command.kind) {
         return check_step(command).map_err(ServeError::Rejected);
@@ -64,7 +65,7 @@ pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
     }
 }
 
-/// As [`check`], for what shards ask of each other.
+/// Like [`check`], for cross-shard steps.
 fn check_step(command: &PackedCommand) -> Result<(), String> {
     let malformed = || "a step between shards that cannot be read".to_owned();
     let ((source, target), rest) = (steps::shard_pair(&command.body), command.body.get(steps::HEADER_BYTES..));

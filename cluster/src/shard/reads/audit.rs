@@ -1,7 +1,7 @@
-//! What a member finds when it adds its books up again.
+//! A replica's audit, which recomputes the ledger's totals.
 //!
-//! Sealed history is added up beside the machine's thread, however long that takes. Then commands wait while what came since is added, and
-//! the book is held against it all.
+//! Sealed history is summed off the state machine's thread, however long that takes. Then commands are
+//! blocked while the newer records are added and the book is compared with the totals.
 
 use super::{ShardReader, encoded, totals, totals_message};
 use crate::error::ServeError;
@@ -16,40 +16,42 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-/// How long is waited for an entry behind which somebody wants to look.
+/// How long to wait for the log entry at which an audit is requested.
 const ENTRY_TIMEOUT: Duration = Duration::from_secs(2);
-/// So long at least what was added up is kept for the audits that follow: it takes some memory for each account.
+/// Minimum time for which the totals are cached for later audits. They use some memory per account.
 const CACHE_TTL_MIN: Duration = Duration::from_mins(1);
 
 type SharedSealedAudit = Arc<Mutex<SealedAudit>>;
 
-/// Sealed history that was added up.
+/// The totals of sealed history.
 struct SealedTotals {
     sealed: SharedSealedAudit,
     computed_at: Instant,
     compute_time: Duration,
-    /// Whether an audit was made with them: the next one reads every file again.
+    /// Whether an audit has used them. If so, the next audit rereads every file.
     is_used: bool,
 }
 
 impl SealedTotals {
-    /// Whether they wait for other members that are still at it: who waits for all of them asks again.
+    /// Returns whether the totals can be reused while other replicas are still summing; a caller that waits
+    /// for all replicas repeats its request.
     fn is_reusable(&self) -> bool {
         !self.is_used && self.is_fresh()
     }
 
-    /// What took long is kept as long.
+    /// Returns whether the totals are still cached. They are cached for at least as long as they took to
+    /// compute.
     fn is_fresh(&self) -> bool {
         self.computed_at.elapsed() < self.compute_time.max(CACHE_TTL_MIN)
     }
 }
 
-/// The sums that a member made last.
+/// A replica's most recently computed totals.
 #[derive(Clone, Default)]
 pub(crate) struct AuditCache(Arc<tokio::sync::Mutex<Option<SealedTotals>>>);
 
 impl AuditCache {
-    /// Lets go of them once nobody needs them any more.
+    /// Drops the totals once they have expired.
     pub(crate) fn evict_expired(&self) {
         if let Ok(mut cached) = self.0.try_lock() {
             cached.take_if(|sums| !sums.is_fresh());
@@ -58,10 +60,10 @@ impl AuditCache {
 }
 
 impl ShardReader<'_> {
-    /// Adds up sealed history for the audits that follow.
+    /// Sums sealed history in preparation for later audits.
     pub(super) async fn audit_history(&self) -> Result<Bytes, ServeError> {
         let cache = &self.proposer.audit_cache().0;
-        // Who comes while another one's is under way has that.
+        // A caller that arrives while another computation is running shares its result.
         let Ok(mut cached) = cache.try_lock() else {
             drop(cache.lock().await);
             return Ok(Bytes::new());
@@ -73,7 +75,7 @@ impl ShardReader<'_> {
         Ok(Bytes::new())
     }
 
-    /// What was added up just now, or is.
+    /// Returns the cached totals, computing them if necessary.
     async fn cached_totals(&self) -> Result<SharedSealedAudit, ServeError> {
         let mut cached = self.proposer.audit_cache().0.lock().await;
         let sums = match cached.take().filter(SealedTotals::is_fresh) {
@@ -107,7 +109,8 @@ impl ShardReader<'_> {
         }
     }
 
-    /// The books as they are, or as they are behind an entry of the log; where no further one comes for a while, as they are then.
+    /// Audits the current state, or the state right after a given log entry. If no further entry arrives for
+    /// a while, audits the state at that time.
     pub(super) async fn audit(&self, after_index: Option<u64>) -> Result<Bytes, ServeError> {
         let sealed = self.cached_totals().await?;
         let audit = match after_index {
@@ -146,7 +149,7 @@ fn finish(machine: &ShardMachine, sealed: &SharedSealedAudit) -> wire::MemberAud
     audit_message(machine.books(), &audit)
 }
 
-/// What a member found, and which books it looked at.
+/// Builds a replica's audit report, including which state it audited.
 fn audit_message(books: &ShardLedger, audit: &Audit) -> wire::MemberAudit {
     let shard = books.shard();
     let internal_accounts = totals(books).ledgers.into_iter().map(|totals| (totals.ledger, totals.own_accounts));
@@ -170,7 +173,7 @@ fn audit_message(books: &ShardLedger, audit: &Audit) -> wire::MemberAudit {
     }
 }
 
-/// Which of some loans this member finds to be other than their events say.
+/// Checks a range of loans against their events and reports those that differ.
 pub(super) fn audit_loans(books: &ShardLedger, first: u32) -> wire::VerifyLoansReply {
     let shard = books.shard();
     let loans = u32::try_from(shard.book().loans().len()).unwrap_or(u32::MAX);

@@ -1,4 +1,4 @@
-//! Pieces of a shard's snapshot and of its segments, for a member that repairs its own.
+//! Serves chunks of a shard's snapshot and segments to a replica that is repairing its own.
 
 use super::ShardReader;
 use crate::error::ServeError;
@@ -7,26 +7,28 @@ use fen_api::wire;
 use fen_raft::StateSnapshot;
 use std::io;
 
-/// The longest piece.
+/// Maximum size of a chunk.
 pub(crate) const CHUNK_BYTES_MAX: usize = 2 << 20;
 
-/// What begins the answer to a snapshot's piece: the place of the log up to which it goes, as term and index, and its size.
+/// The header size of a snapshot chunk response: the term and index of the snapshot's last log entry, and the
+/// snapshot's size.
 pub(crate) const STATE_SNAPSHOT_HEAD_BYTES: usize = 24;
-/// What begins the answer to a segment's piece: its hash and its size.
+/// The header size of a segment chunk response: the segment's hash and size.
 pub(crate) const SEGMENT_HEAD_BYTES: usize = 40;
 
 fn unavailable(message: &str) -> ServeError {
     ServeError::Unavailable(message.to_owned())
 }
 
-/// How much of what there is at an offset goes into one piece.
+/// Returns the length of the chunk that starts at `offset`.
 fn chunk_len(offset: u64, size: u64) -> io::Result<usize> {
     let rest = size.checked_sub(offset).ok_or(io::ErrorKind::UnexpectedEof)?;
     Ok(usize::try_from(rest).map_or(CHUNK_BYTES_MAX, |rest| rest.min(CHUNK_BYTES_MAX)))
 }
 
 impl ShardReader<'_> {
-    /// A piece of the snapshot that was lent last; the first piece lends it anew. One that is too old is made anew first.
+    /// Returns a chunk of the retained snapshot. A request for the first chunk retains the current snapshot,
+    /// or triggers a new one if that is too old.
     pub(super) async fn state_snapshot_chunk(
         &self,
         request: wire::ImagePieceRequest,
@@ -69,7 +71,7 @@ impl ShardReader<'_> {
         read.map_err(|error| ServeError::Unavailable(error.to_string()))
     }
 
-    /// A piece of a segment, whose bytes are its hash's.
+    /// Returns a chunk of a segment, after verifying the segment against its hash.
     pub(super) async fn segment_chunk(&self, request: wire::SegmentPieceRequest) -> Result<Bytes, ServeError> {
         let journal = self.read_state(|machine| machine.shard().journal().clone()).await?;
         let read = move || journal.read_segment(request.number);

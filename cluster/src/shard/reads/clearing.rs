@@ -1,5 +1,5 @@
-//! What a shard tells of money between shards: its parts of the clearing accounts, and a mark of all that was settled
-//! (`tally.rs`).
+//! A shard's report on cross-shard money: its parts of the clearing accounts, and a fingerprint of all
+//! settled transfers (`tally.rs`).
 
 use super::{ShardReader, encoded};
 use crate::error::ServeError;
@@ -12,7 +12,8 @@ use fen_ledger::past::Past;
 use fen_ledger::statement::{LINES_MAX, Period, StatementQuery, statement};
 use fen_ledger::{LedgerResult, Cursor, Direction, LedgerError};
 
-/// What was settled from here, and what arrived here, from one stamp to another. Who asks meanwhile waits, and finds it done.
+/// Sums the transfers sent from and received by this shard between two timestamps. Concurrent callers wait
+/// and reuse the result.
 fn settled_totals(
     tally: &ClearingTally,
     past: &impl Past,
@@ -21,7 +22,7 @@ fn settled_totals(
 ) -> LedgerResult<AccountTotals> {
     let mut sums = tally.sums();
     let totals = sums.entry((account_id, begin)).or_default();
-    // Nothing bears the stamp of the beginning itself.
+    // No record has the start timestamp itself.
     let (period, direction) = (Period::Stamps { min: begin, max: end }, Direction::OldestFirst);
     loop {
         let after = totals.until;
@@ -44,7 +45,7 @@ fn settled_totals(
     Ok(*totals)
 }
 
-/// This shard's parts of the clearing accounts, added up.
+/// Returns the totals of this shard's parts of the clearing accounts.
 fn parts(
     tally: &ClearingTally,
     past: &impl Past,
@@ -67,7 +68,7 @@ fn parts(
 
 impl ShardReader<'_> {
     pub(super) async fn clearing(&self) -> Result<Bytes, ServeError> {
-        // What has lapsed by now is released before.
+        // Release expired reservations first.
         self.read_state(|_machine| ()).await?;
         let (in_flight, cut) = self
             .proposer

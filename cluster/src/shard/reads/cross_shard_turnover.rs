@@ -1,12 +1,14 @@
-//! Transfers between shards in a shard's sums: each counts once, on its payer's shard, on the day of its post.
+//! Cross-shard transfers in a shard's turnover: each is counted once, on the payer's shard, on the day it is
+//! posted.
 //!
-//! Such a transfer has a record on the payer's shard, into a clearing account, and one on the payee's, out of it; one that was reserved, and
-//! any from before that, a reservation against clearing and its post, and a leg out of clearing (`fen_book::clearing`). Counted is what the
-//! payer's shard has booked. Left out are the payee's record or leg, with its post, and a reservation that only carried the transfer: one
-//! that the cluster itself ended. What a customer reserved counts as reserved.
+//! Such a transfer has a record on the payer's shard, into a clearing account, and one on the payee's shard,
+//! out of it. A reserved transfer, and any transfer in the older format, instead has a reservation against
+//! clearing with its post, and a leg out of clearing (`fen_book::clearing`). What the payer's shard posted is
+//! counted. The payee's record or leg and its post are excluded, as is a reservation that only carried the
+//! transfer, meaning one that the cluster itself ended. A customer's own reservation counts as reserved.
 //!
-//! **Invariants.** What is left out was counted: nothing comes out below zero. It costs the entries of the clearing
-//! accounts in the period. Tested in `cluster/tests/crossing.rs`.
+//! **Invariants.** Only amounts that were counted are subtracted, so no result is negative. The cost is
+//! proportional to the clearing accounts' entries in the period. Tested in `cluster/tests/cross_shard.rs`.
 
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::{AccountId, Amount, BusinessDate, Transfer, TransferFlags, TransferId};
@@ -18,10 +20,10 @@ use fen_ledger::{
 use fen_store::segment::CodeFlow;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Look-ups of the ends of reservations that lie behind the period go in such portions.
+/// The batch size for looking up reservations that were ended after the period.
 const LOOKUP_BATCH_SIZE: usize = 1_024;
 
-/// Takes off what the cluster's own steps have added.
+/// Subtracts the amounts contributed by the cluster's internal steps.
 pub(super) fn exclude_internal_steps(past: &impl Past, request: &TurnoverQuery, turnovers: &mut Turnovers) -> LedgerResult<()> {
     if let Some(account) = request.account_id {
         if !is_clearing(account) {
@@ -44,7 +46,8 @@ pub(super) fn exclude_internal_steps(past: &impl Past, request: &TurnoverQuery, 
     steps.subtract_from(past, turnovers)
 }
 
-/// What becomes of a leg: for its payee it is the transfer, for all others the source's post is.
+/// How a leg is treated: for the payee it represents the transfer, but for everyone else the source's post
+/// does.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LegHandling {
     Count,
@@ -53,11 +56,11 @@ enum LegHandling {
 
 type CodeKey = (Option<BusinessDate>, u32, u16);
 
-/// What is left out, being gathered.
+/// Accumulates the amounts to exclude.
 struct Exclusions<'a> {
     request: &'a TurnoverQuery,
     excluded: BTreeMap<CodeKey, Turnover>,
-    /// Reservations against clearing whose end was not met yet.
+    /// Reservations against clearing whose post or void has not been seen yet.
     open: BTreeMap<TransferId, (CodeKey, Amount)>,
 }
 
@@ -77,7 +80,7 @@ impl<'a> Exclusions<'a> {
             for line in &statement_page.lines {
                 self.add_entry(&line.transfer, line.booked_on, legs);
             }
-            // A damaged piece was named by the sums, and its records were not counted.
+            // A corrupt chunk was already reported with the sums, and its records were not counted.
             page_request.after = statement_page.next;
             if page_request.after.is_none() {
                 break;
@@ -99,7 +102,7 @@ impl<'a> Exclusions<'a> {
                 line.reserved.add(Amount::new(flow.reserved.amount));
             }
         } else if record.flags.contains(TransferFlags::TO_ELSEWHERE) {
-            // The one record that counts.
+            // This is the one record that is counted.
         } else if record.flags.contains(TransferFlags::PENDING) {
             if is_clearing(record.credit_account_id) {
                 self.open.insert(record.id, (key, record.amount));
@@ -120,7 +123,7 @@ impl<'a> Exclusions<'a> {
     }
 
     fn subtract_from(mut self, past: &impl Past, turnovers: &mut Turnovers) -> LedgerResult<()> {
-        // Ended behind the period, or not yet.
+        // These reservations were ended after the period, or are still open.
         let open: Vec<_> = std::mem::take(&mut self.open).into_iter().collect();
         for batch in open.chunks(LOOKUP_BATCH_SIZE) {
             let ids: Vec<TransferId> = batch.iter().map(|(id, _)| step_id(*id, Step::Settle)).collect();
@@ -136,7 +139,8 @@ impl<'a> Exclusions<'a> {
             line.reserved_count = line.reserved_count.saturating_sub(steps.reserved_count);
             for (sum, part) in [(&mut line.posted, steps.posted), (&mut line.reserved, steps.reserved)] {
                 if !sum.exclude(part) {
-                    // A damaged piece has kept some of it from being counted; it is named beside the sums.
+                    // A corrupt chunk prevented part of this from being counted. It is reported alongside the
+                    // sums.
                     *sum = Total::default();
                 }
             }

@@ -1,7 +1,8 @@
-//! A shard's past: its book and its journal, asked as those of a ledger in a directory are.
+//! A shard's history: its book and journal, queried in the same way as those of an embedded ledger.
 //!
-//! A question of the past is asked on a thread that may wait, for its looks at the book go to the machine's thread in
-//! turn with everything else. In a simulation one thread does all: there the machine's answers the whole question.
+//! A history query runs on a thread that may block, because its reads of the book are queued to the state
+//! machine's thread like everything else. A simulation has only one thread, so there the state machine's
+//! thread runs the entire query.
 
 use super::{ReadFrom, ShardReader};
 use crate::error::ServeError;
@@ -15,20 +16,20 @@ use fen_store::journal::Journal;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::runtime::Handle;
 
-/// See the module.
+/// Access to a shard's history. See the module documentation.
 pub(super) struct ShardHistory<'a> {
     access: BookAccess<'a>,
     journal: Arc<Journal>,
     lookup: Option<Arc<Lookup>>,
-    /// Why a look could not be had, in the words that the router knows.
+    /// The error that prevented a read of the book, in the router's error type.
     read_error: Mutex<Option<ServeError>>,
 }
 
-/// Where looks at the book go.
+/// How the book is accessed.
 enum BookAccess<'a> {
-    /// To the machine's thread.
+    /// By sending reads to the state machine's thread.
     Queued { proposer: Box<Proposer>, from: ReadFrom, runtime: Handle },
-    /// Nowhere: this is the machine's thread.
+    /// Directly, because this is the state machine's thread.
     Direct(&'a Book),
 }
 
@@ -56,13 +57,13 @@ impl Past for ShardHistory<'_> {
     }
 }
 
-/// What of a period comes from a stamp on. A shard that tells all of its history has no such stamp.
+/// Restricts a period to start at `begin`. A zero timestamp means that the shard reports all of its history.
 pub(super) fn restrict_period(past: &impl Past, period: Period, begin: Timestamp) -> LedgerResult<Period> {
     if begin.is_zero() {
         return Ok(period);
     }
     let (min, max) = booked_in(past, period)?.ends().unwrap_or((Timestamp::ZERO, Timestamp::MAX));
-    // Nothing bears the stamp of the beginning itself.
+    // No record has the start timestamp itself.
     Ok(Period::Stamps { min: min.max(begin), max: max.max(begin) })
 }
 
@@ -74,8 +75,8 @@ impl ShardHistory<'_> {
 }
 
 impl ShardReader<'_> {
-    /// From which stamp on this shard tells what the bank has booked: a shard that began with a copy leaves what was before
-    /// to its parent.
+    /// Returns the timestamp from which this shard reports the bank's own postings. A shard that started as a
+    /// copy leaves earlier history to its parent.
     pub(super) async fn own_history_start(&self) -> Result<Timestamp, ServeError> {
         let shard_split = self.proposer.group().read_local(|machine| {
             machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.shard_split)
@@ -83,7 +84,7 @@ impl ShardReader<'_> {
         Ok(shard_split.await?.map_or(Timestamp::ZERO, |shard_split| Timestamp::new(shard_split.since)))
     }
 
-    /// Asks a question of the past.
+    /// Runs a history query.
     pub(super) async fn history<T: Send + 'static>(
         &self,
         query: impl FnOnce(&ShardHistory<'_>) -> LedgerResult<T> + Send + 'static,
@@ -112,7 +113,8 @@ impl ShardReader<'_> {
 }
 
 impl Proposer {
-    /// Gives a secondary index what is new in this member's own books, for as long as `goes_on`; says why an index cannot be kept.
+    /// Adds new records from this replica's ledger to a secondary index while `should_continue` returns true.
+    /// Returns the reason if the index is broken.
     pub(crate) async fn feed_indexes(
         &self,
         index: Arc<Lookup>,
@@ -122,7 +124,7 @@ impl Proposer {
         let task = reader.history(move |past| {
             Ok(match lookup::feed(past, &index, &should_continue) {
                 Err(FeedError::Broken(broken)) => Some(broken),
-                // What cannot be read now is tried again; until then a search reads history itself.
+                // Unreadable records are retried later. Until then, searches scan the history directly.
                 Ok(()) | Err(FeedError::Source(_)) => None,
             })
         });

@@ -1,4 +1,4 @@
-//! A shard's part of digests and proofs: what they are made from. The key that signs is the caller's.
+//! A shard's inputs to digests and proofs. The signing key is held by the caller.
 
 use super::{ShardReader, encoded};
 use crate::error::ServeError;

@@ -1,5 +1,5 @@
-//! A shard's part of statements and reports: a look at the book, then a reading of the journal, as a ledger in a
-//! directory answers them.
+//! A shard's part of statements and reports: a read of the book followed by a read of the journal, as in an
+//! embedded ledger.
 
 use super::past::{ShardHistory, restrict_period};
 use super::{ShardReader, encoded, encode_json};
@@ -18,7 +18,7 @@ use fen_ledger::{
 };
 use std::time::Duration;
 
-/// How long a shard that has nothing new waits for it before it says so.
+/// How long a shard waits for new changes before returning an empty feed page.
 const FEED_WAIT: Duration = Duration::from_millis(500);
 
 impl ShardReader<'_> {
@@ -37,7 +37,7 @@ impl ShardReader<'_> {
         };
         let shard = self.proposer.group().id().0;
         let message = page.map(|mut page| {
-            // The clearing accounts' own tell what lies in them.
+            // For a clearing account, records are returned as stored.
             for line in page.lines.iter_mut().filter(|_| !is_clearing(account)) {
                 line.transfer = as_submitted(&line.transfer);
             }
@@ -46,21 +46,21 @@ impl ShardReader<'_> {
         Ok(encoded(&message.unwrap_or_default()))
     }
 
-    /// Who asked for transfers, as far as this shard's history tells.
+    /// Returns the callers that submitted the given transfers, according to this shard's history.
     pub(super) async fn submitted_by(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> =
             ids.ids.into_iter().map(|id| TransferId::new(records::wide(Some(id)))).collect();
         encode_json(&self.history(move |past| actor::requested_by(past, &ids)).await?)
     }
 
-    /// Who opened accounts, as far as this shard's history tells.
+    /// Returns the callers that opened the given accounts, according to this shard's history.
     pub(super) async fn opened_by(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids: Vec<AccountId> =
             ids.ids.into_iter().map(|id| AccountId::new(records::wide(Some(id)))).collect();
         encode_json(&self.history(move |past| actor::opened_by(past, &ids)).await?)
     }
 
-    /// Of one of the bank's own accounts, what this shard has a part in.
+    /// Returns this shard's part of the statement of an internal bank account.
     async fn part_of_statement(&self, request: StatementQuery) -> Result<Option<Statement>, ServeError> {
         let begin = self.own_history_start().await?;
         let page = self.history(move |past| {
@@ -152,7 +152,7 @@ impl ShardReader<'_> {
         Ok(encoded(&reports::portfolio_message(&portfolio)))
     }
 
-    /// What a report finds in this shard's book, for the line of `fen exec` that asks for it.
+    /// Runs the report requested by a `fen exec` line on this shard's book.
     pub(super) async fn report(&self, line: wire::Command) -> Result<Bytes, ServeError> {
         let report = Report::from_line(&line.json);
         let report =
@@ -177,7 +177,7 @@ impl ShardReader<'_> {
     }
 }
 
-/// A payment between shards is told by its payer's, from payer to payee.
+/// Reports each cross-shard payment only on the payer's shard, from payer to payee.
 fn deduplicate_cross_shard(mut page: FeedPage) -> FeedPage {
     page.changes.retain_mut(|(_, change)| {
         let Change::Transfer(record) = change else { return true };
@@ -188,7 +188,8 @@ fn deduplicate_cross_shard(mut page: FeedPage) -> FeedPage {
     page
 }
 
-/// Customers' accounts summed; the bank's own as they are, for the sum of their parts has to be netted.
+/// Sums customer accounts, and returns internal bank accounts individually because their parts must be netted
+/// first.
 fn part(accounts: impl Iterator<Item = Account>) -> wire::GeneralLedgerPart {
     let (mut balance, mut internal_accounts) = (TrialBalance::default(), Vec::new());
     for account in accounts {

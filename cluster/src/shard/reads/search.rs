@@ -1,7 +1,7 @@
-//! A shard's part of searches, sums and exports: as a ledger in a directory answers them.
+//! A shard's part of searches, turnover and exports, served as in an embedded ledger.
 //!
-//! Of the bank's own accounts it tells all that pass the tests of fields that never change, with its parts' balances:
-//! only the sum of all parts says whether the account is one that is searched for.
+//! For internal bank accounts it returns every account that matches on its immutable fields, with this
+//! shard's partial balances. Only the sum of all parts determines whether the account matches the search.
 
 use super::past::{ShardHistory, restrict_period};
 use super::{ShardReader, cross_shard_turnover, encoded};
@@ -22,7 +22,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::{fs, io};
 
-/// The most of the bank's own accounts that are looked at for one page.
+/// Maximum number of internal bank accounts examined for one page.
 const INTERNAL_ACCOUNTS_MAX: usize = 65_536;
 
 impl ShardReader<'_> {
@@ -49,7 +49,7 @@ impl ShardReader<'_> {
             let timestamp = remaining_bounds(&booked, search.direction, after);
             let customers = AccountSearch { holders: Holders::Customers, timestamp, ..search.clone() };
             let found = searching::accounts(past, &customers)?;
-            // Whose customer is asked for is none of the bank's own.
+            // A search by customer cannot match an internal bank account.
             let internal_parts = if search.customer.is_some() { Vec::new() } else { internal_account_parts(past, &search)? };
             Ok((found, internal_parts, booked))
         };
@@ -75,7 +75,7 @@ impl ShardReader<'_> {
 
     pub(super) async fn turnover(&self, message: wire::TurnoverRequest) -> Result<Bytes, ServeError> {
         let request = search::read_turnover_request(&message).map_err(ServeError::Rejected)?;
-        // A customer's history is told by the shard that serves him.
+        // A customer's entire history is reported by the shard that serves them.
         let customer = request.account_id.filter(|account| home(*account) != Home::Everywhere);
         let begin = if customer.is_some() { Timestamp::ZERO } else { self.own_history_start().await? };
         let sums = move |past: &ShardHistory<'_>| {
@@ -133,7 +133,8 @@ impl ShardReader<'_> {
     }
 }
 
-/// Makes an archive a link to a folder elsewhere. What lies in it goes along, and is read throughout but for a moment.
+/// Replaces an archive directory with a symbolic link to another location. Its contents are copied over and
+/// stay readable except for a brief window.
 fn relocate_archive(current_path: &Path, new_path: &Path, base_dir: &Path) -> io::Result<()> {
     if !base_dir.is_dir() {
         return Err(io::Error::new(io::ErrorKind::NotFound, "no such folder on this node"));
@@ -156,7 +157,7 @@ fn relocate_archive(current_path: &Path, new_path: &Path, base_dir: &Path) -> io
     let old_path = current_path.with_extension("before");
     fs::rename(current_path, &old_path)?;
     symlink(&new_path, current_path)?;
-    // A link's files stay in the folder that it led to: that is its operator's.
+    // If the archive was already a link, leave the files in its old target, which the operator manages.
     if fs::symlink_metadata(&old_path)?.is_symlink() {
         fs::remove_file(old_path)
     } else {
@@ -164,7 +165,7 @@ fn relocate_archive(current_path: &Path, new_path: &Path, base_dir: &Path) -> io
     }
 }
 
-/// Stamps behind this one are told; 0 is from the first.
+/// Parses a cursor: the timestamp after which results are returned, or 0 to start at the beginning.
 fn parse_cursor(text: &str) -> Result<u64, ServeError> {
     if text.is_empty() {
         return Ok(0);
@@ -172,12 +173,12 @@ fn parse_cursor(text: &str) -> Result<u64, ServeError> {
     text.parse().map_err(|_| ServeError::Rejected("the cursor is refused: it is not a stamp".to_owned()))
 }
 
-/// What is left of the bounds.
+/// Returns the part of the bounds that remains after the cursor.
 fn remaining_bounds(booked: &Bounds<Timestamp>, direction: Direction, after: u64) -> Bounds<Timestamp> {
     if after == 0 { booked.clone() } else { booked.behind(Timestamp::new(after), direction) }
 }
 
-/// This shard's parts of the bank's own accounts that may be searched for.
+/// Returns this shard's parts of the internal bank accounts that could match the search.
 fn internal_account_parts(past: &impl Past, search: &AccountSearch) -> LedgerResult<Vec<Account>> {
     let unbounded = Bounds::default;
     let mut request = AccountSearch {

@@ -1,4 +1,5 @@
-//! What a shard's snapshot consists of, each part named by its hash: the beginning of a snapshot, and the list of a backup.
+//! The contents list of a shard's snapshot, with each part identified by its hash. It is the start of a
+//! snapshot and the index of a backup.
 //!
 //! ```text
 //! "FENPICT1", header length u32, segments u32, pages u32, 4 zeros, header
@@ -13,17 +14,17 @@ use fen_store::segment::SegmentHash;
 use std::io;
 
 const MAGIC: &[u8; 8] = b"FENPICT1";
-/// What contents begin with: enough to know how long they are.
+/// Size of the fixed prefix, which determines the length of the contents list.
 pub(crate) const HEAD_BYTES: usize = 24;
 const SEGMENT_BYTES: usize = 48;
 const PAGE_ID_BYTES: usize = 24;
 
-/// See the module.
+/// A snapshot's contents list. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Contents {
-    /// The checkpoint's header, with the mark of the log.
+    /// The checkpoint's header, including the log mark.
     pub(crate) header: Bytes,
-    /// The sealed journal, in order.
+    /// The segments of the sealed journal, in order.
     pub(crate) segments: Vec<SegmentPart>,
     /// The checkpoint's pages.
     pub(crate) pages: Vec<PagePart>,
@@ -32,16 +33,16 @@ pub(crate) struct Contents {
 /// A segment of the journal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct SegmentPart {
-    /// Counted from nought.
+    /// The zero-based segment number.
     pub(crate) number: u32,
-    /// Of all its bytes.
+    /// The hash of the entire segment.
     pub(crate) hash: SegmentHash,
-    /// In bytes.
+    /// The size in bytes.
     pub(crate) size: u64,
 }
 
 impl SegmentPart {
-    /// As a part of a snapshot.
+    /// Returns the segment as a snapshot part.
     pub(crate) fn part(&self) -> SnapshotPart {
         let mut hash = [0; 16];
         hash.copy_from_slice(&self.hash.bytes()[..16]);
@@ -52,24 +53,25 @@ impl SegmentPart {
 /// A page of the checkpoint.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct PagePart {
-    /// Its place.
+    /// The page's table and number.
     pub(crate) id: PageId,
     /// The first half of its SHA-256.
     pub(crate) hash: [u8; 16],
 }
 
-/// A page's name as one number.
+/// Packs a page id into one number.
 pub(crate) fn pack_page_id(id: PageId) -> u64 {
     u64::from(id.table) << 32 | u64::from(id.page)
 }
 
-/// The reverse of [`number_of`].
+/// The inverse of [`pack_page_id`].
 pub(super) fn unpack_page_id(number: u64) -> Option<PageId> {
     let page = u32::try_from(number & u64::from(u32::MAX)).ok()?;
     Some(PageId { table: u16::try_from(number >> 32).ok()?, page })
 }
 
-/// How long contents are that begin with these bytes; `None` where they are too few, or none of such.
+/// Returns the length of the contents list that starts with these bytes, or `None` if they are too short or
+/// have the wrong magic number.
 pub(crate) fn contents_length_of(mut head: &[u8]) -> Option<u64> {
     if head.len() < HEAD_BYTES || !head.starts_with(MAGIC) {
         return None;
@@ -81,13 +83,14 @@ pub(crate) fn contents_length_of(mut head: &[u8]) -> Option<u64> {
 }
 
 impl Contents {
-    /// What follows these contents in a snapshot: the pages, then the segments.
+    /// Returns the parts that follow the contents list in a snapshot: the pages, then the segments.
     pub(crate) fn parts(&self) -> impl Iterator<Item = SnapshotPart> {
         let pages = self.pages.iter().map(|page| SnapshotPart { hash: page.hash, bytes: PAGE_BYTES as u64 });
         pages.chain(self.segments.iter().map(SegmentPart::part))
     }
 
-    /// The segment in which this byte of all segments lies, and where in it.
+    /// Returns the segment that contains this offset into the concatenated segments, and the offset within
+    /// it.
     pub(super) fn segment_at(&self, mut offset: u64) -> io::Result<(&SegmentPart, u64)> {
         for segment in &self.segments {
             if offset < segment.size {
@@ -98,7 +101,7 @@ impl Contents {
         Err(io::ErrorKind::UnexpectedEof.into())
     }
 
-    /// As bytes.
+    /// Encodes the contents list.
     pub(super) fn encode(&self) -> Bytes {
         let parts = self.segments.len() * SEGMENT_BYTES + self.pages.len() * PAGE_ID_BYTES;
         let mut bytes = BytesMut::with_capacity(HEAD_BYTES + self.header.len() + parts);
@@ -124,7 +127,7 @@ impl Contents {
         bytes.freeze()
     }
 
-    /// From bytes; `None` where they are none.
+    /// Decodes a contents list. Returns `None` if the bytes are malformed.
     pub(crate) fn decode(mut bytes: Bytes) -> Option<Self> {
         if bytes.len() < HEAD_BYTES || &bytes.split_to(MAGIC.len())[..] != MAGIC {
             return None;

@@ -1,5 +1,5 @@
-//! What a shard's snapshot has of money between shards, noted in the moment in which its checkpoint begins: snapshots of several
-//! shards are held against each other by it (`gateway/cut.rs`).
+//! The cross-shard balances in a shard's snapshot, recorded when its checkpoint starts. They are used to
+//! check the snapshots of several shards against each other (`gateway/cut.rs`).
 
 use crate::shard::books::ShardLedger;
 use crate::shard::cross_shard_transfer::table::{CrossShardTransfer, Stage};
@@ -7,7 +7,8 @@ use fen_api::{records, wire};
 use fen_book::clearing::{Step, clearing_account, is_clearing, step_id};
 use fen_book::{AccountSlot, Amount};
 
-/// The clearing accounts of a shard. Accounts are opened in the order of their slots and never go, so each slot is looked at once.
+/// The clearing accounts of a shard. Accounts are opened in slot order and never removed, so each slot is
+/// scanned only once.
 #[derive(Default)]
 pub(crate) struct ClearingSlots {
     scanned: u32,
@@ -15,7 +16,7 @@ pub(crate) struct ClearingSlots {
 }
 
 impl ClearingSlots {
-    /// Looks at the accounts opened since the last look.
+    /// Scans the accounts opened since the last call.
     pub(crate) fn update(&mut self, books: &ShardLedger) {
         let accounts = books.shard().book().accounts();
         let count = u32::try_from(accounts.len()).unwrap_or(u32::MAX);
@@ -24,12 +25,12 @@ impl ClearingSlots {
         self.scanned = count;
     }
 
-    /// What the books have of money between shards.
+    /// Returns the ledger's clearing balances and open cross-shard steps.
     pub(crate) fn cut(&self, books: &ShardLedger) -> wire::PictureCut {
         let accounts = books.shard().book().accounts();
         let part = |slot: &AccountSlot| records::account_message(&books.account_view(*accounts.get(*slot)));
         wire::PictureCut {
-            // Nought says that nothing is told.
+            // Zero means that no data is reported.
             clock: books.shard().book().clock().get().max(1),
             accounts: self.slots.iter().map(part).collect(),
             steps: books.cross_shard_transfers().iter().filter_map(|transfer| step(transfer, books.number())).collect(),
@@ -37,7 +38,7 @@ impl ClearingSlots {
     }
 }
 
-/// A step that the other side may have taken, where it moves money.
+/// Returns the step that the other shard may already have taken, if it moves money.
 fn step(transfer: &CrossShardTransfer, local_shard: u32) -> Option<wire::CutStep> {
     let requested = &transfer.transfer;
     let account = clearing_account(transfer.source(local_shard), transfer.target, requested.ledger)?;

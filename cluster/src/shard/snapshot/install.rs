@@ -1,4 +1,4 @@
-//! Puts a member's snapshot, which is a snapshot of its shard (`snapshot.rs`), in the place of a shard's books.
+//! Installs a snapshot of another replica's shard (`snapshot.rs`) in place of the local ledger.
 
 use crate::shard;
 use crate::shard::shard_dir::ShardDir;
@@ -10,21 +10,21 @@ use fen_store::checkpoint::{CheckpointError, PAGE_BYTES};
 use fen_store::journal::{Journal, JournalError};
 use std::io;
 
-/// The longest contents: of a snapshot of a TiB.
+/// Maximum size of a contents list, enough for a 1 TiB snapshot.
 const CONTENTS_BYTES_MAX: u64 = 1 << 30;
-/// The longest segment taken in.
+/// Maximum size of a segment that is accepted.
 pub(crate) const SEGMENT_BYTES_MAX: u64 = 256 << 20;
 
 fn invalid_snapshot(detail: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, format!("snapshot of a shard: {detail}"))
 }
 
-/// Whether the disk had no room: nothing is broken.
+/// Returns whether an error means that the disk is full, rather than that data is corrupt.
 pub(crate) fn is_full(kind: io::ErrorKind) -> bool {
     matches!(kind, io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
 }
 
-/// A full disk stays one.
+/// Converts a checkpoint error, preserving the disk-full error kind.
 fn from_checkpoint_error(error: CheckpointError) -> io::Error {
     if let CheckpointError::Full { source, .. } = error {
         return source;
@@ -36,20 +36,21 @@ fn from_journal_error(error: JournalError) -> io::Error {
     if error.is_full() { io::ErrorKind::StorageFull.into() } else { io::Error::other(error) }
 }
 
-/// How long the contents are that a snapshot begins with.
+/// Returns the length of the contents list at the start of a snapshot.
 pub(crate) fn contents_length(head: &[u8]) -> io::Result<usize> {
     let length = contents_length_of(head).filter(|length| *length <= CONTENTS_BYTES_MAX);
     let length = length.and_then(|length| usize::try_from(length).ok());
     length.ok_or_else(|| invalid_snapshot("not of this release"))
 }
 
-/// What a snapshot consists of, from its beginning.
+/// Decodes the contents list at the start of a snapshot.
 pub(crate) fn read_contents(bytes: Bytes) -> io::Result<Contents> {
     Contents::decode(bytes).ok_or_else(|| invalid_snapshot("its contents cannot be read"))
 }
 
-/// Writes a snapshot's checkpoint into a vault that has none, durably, and adds to the journal the segments that it lacks.
-/// With a mark, the books are another group's from there on. What is not its hash's is refused.
+/// Durably writes a snapshot's checkpoint into an empty shard directory, and adds the missing segments to the
+/// journal. If a mark is given, the ledger belongs to another group from then on. Parts that do not match
+/// their hash are rejected.
 pub(crate) fn unpack(
     content: &dyn StateSnapshotContent,
     target_dir: &ShardDir,

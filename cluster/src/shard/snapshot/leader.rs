@@ -1,7 +1,9 @@
-//! What a shard's leader does for a snapshot of all shards: the moves in `snapshot.rs`, each safe to be asked for twice.
+//! The shard leader's part in a snapshot of all shards: the phases described in `snapshot.rs`, each of which
+//! is idempotent.
 //!
-//! **Invariants.** A leader stands still for [`STILL_FOR`] at most, also where nobody ends it. Standing still for one purpose, such as
-//! adding up what is between shards, does not touch the snapshot that is being read for another.
+//! **Invariants.** A leader pauses for at most [`PAUSE_MAX`], even if it is never resumed. Pausing for one
+//! purpose, such as totalling cross-shard balances, does not affect a snapshot that is being read for
+//! another.
 
 use super::{Snapshot, Stage};
 use crate::error::ServeError;
@@ -18,27 +20,28 @@ use std::time::Duration;
 use tokio::sync::{OwnedRwLockReadGuard, OwnedRwLockWriteGuard, RwLock, watch};
 use tokio::time::Instant;
 
-/// So long steps between shards wait at most.
+/// Maximum time for which cross-shard steps are paused.
 const PAUSE_MAX: Duration = Duration::from_secs(5);
-/// So long is waited for the steps under way.
+/// Timeout for in-flight steps to complete.
 const STEPS_TIMEOUT: Duration = Duration::from_secs(2);
-/// Between two askings for a checkpoint, while an earlier one is under way.
+/// Interval between checkpoint requests while an earlier checkpoint is in progress.
 const RETRY_INTERVAL: Duration = Duration::from_millis(10);
-/// How long a snapshot is kept that nobody reads: it keeps pages on disk.
+/// How long an unread snapshot is retained. It pins pages on disk.
 const IDLE_RETENTION: Duration = Duration::from_mins(10);
-/// How often is looked for that.
+/// Interval at which idle snapshots are checked for expiry.
 const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
-/// No step is taken that another shard asks for.
+/// A pause during which no steps requested by other shards are taken.
 struct Pause {
     snapshot: u64,
     term: u64,
-    /// What was applied when this shard stood still. A snapshot has more: what came until all others did, too.
+    /// The applied index when this shard paused. The snapshot also includes what was applied until all other
+    /// shards had paused.
     from: u64,
     _guard: OwnedRwLockWriteGuard<()>,
 }
 
-/// The snapshot that was taken last.
+/// The most recent snapshot.
 struct TakenSnapshot {
     snapshot: u64,
     stage: watch::Receiver<Stage>,
@@ -48,7 +51,7 @@ struct TakenSnapshot {
 #[derive(Default)]
 struct SnapshotState {
     pause: Option<Pause>,
-    /// For whom it went on last: what is asked late for that one is over.
+    /// The snapshot whose pause ended last. Late requests for it are rejected.
     last_resumed: u64,
     retained: Option<TakenSnapshot>,
 }
@@ -67,7 +70,7 @@ fn superseded() -> ServeError {
 }
 
 impl SnapshotLeader {
-    /// Lets a step pass that another shard has asked for; kept until the step is applied.
+    /// Admits a step requested by another shard. The guard must be held until the step is applied.
     pub(crate) fn admit_step(&self) -> Result<OwnedRwLockReadGuard<()>, ServeError> {
         self.steps.clone().try_read_owned().map_err(|_paused| ServeError::Busy)
     }
@@ -76,7 +79,7 @@ impl SnapshotLeader {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The snapshot with this number, as far as it is.
+    /// Returns the progress of the snapshot with this number.
     fn stage_of(&self, snapshot: u64) -> Option<watch::Receiver<Stage>> {
         let mut state = self.state();
         let stage_of = state.retained.as_mut().filter(|stage_of| stage_of.snapshot == snapshot)?;
@@ -84,7 +87,7 @@ impl SnapshotLeader {
         Some(stage_of.stage.clone())
     }
 
-    /// One move, on the shard's leader.
+    /// Executes one phase on the shard's leader.
     pub(crate) async fn serve(
         &self,
         group: &ReplicationGroup<ShardMachine>,
@@ -137,21 +140,21 @@ impl SnapshotLeader {
         if is_paused || has_resumed {
             return if is_paused { Ok(()) } else { Err(superseded()) };
         }
-        // Another one's turn ends by itself, should it be forgotten.
+        // Another snapshot's pause expires by itself if it is abandoned.
         let acquired = tokio::time::timeout(STEPS_TIMEOUT, self.steps.clone().write_owned()).await;
         let guard = acquired.map_err(|_elapsed| {
             ServeError::Rejected(
                 "steps between shards do not come to their end: ask again in a moment".to_owned(),
             )
         })?;
-        // Steps whose answer was lost with an earlier leader are applied by now, too.
+        // The read index also covers steps whose response was lost with an earlier leader.
         let from = group.read_index().await?;
         self.state().pause = Some(Pause { snapshot, term, from, _guard: guard });
         tokio::spawn(resume_after_timeout(Arc::downgrade(&self.state), snapshot));
         Ok(())
     }
 
-    /// Begins the snapshot: with all that is applied by now, when every shard stands still.
+    /// Starts the snapshot once every shard has paused. It includes everything applied so far.
     async fn take(&self, group: &ReplicationGroup<ShardMachine>, snapshot: u64) -> Result<(), ServeError> {
         if self.stage_of(snapshot).is_some() {
             return Ok(());
@@ -162,7 +165,7 @@ impl SnapshotLeader {
         let from = if mutations::is_injected(Bug::InconsistentBackup) { 0 } else { from };
         let stage = start_checkpoint(group, from).await?;
         let mut state = self.state();
-        // What begins after the others have gone on is of another moment.
+        // A checkpoint that starts after the other shards have resumed would be inconsistent with theirs.
         if state.pause.as_ref().is_none_or(|pause| pause.snapshot != snapshot) {
             return Err(superseded());
         }
@@ -171,7 +174,7 @@ impl SnapshotLeader {
         Ok(())
     }
 
-    /// A piece of the snapshot; what is read takes its time.
+    /// Returns a closure that reads a chunk of the snapshot, since reading may be slow.
     pub(crate) fn reader(
         &self,
         request: wire::BackupPieceRequest,
@@ -186,7 +189,8 @@ impl SnapshotLeader {
     }
 }
 
-/// Has the machine begin a checkpoint that holds the log up to `from`; one that is under way already may hold less.
+/// Has the state machine start a checkpoint that includes the log up to `from`. One that is already in
+/// progress may include less.
 async fn start_checkpoint(
     group: &ReplicationGroup<ShardMachine>,
     from: u64,
@@ -214,7 +218,7 @@ async fn wait_until_complete(mut stage: watch::Receiver<Stage>) -> Result<Arc<wi
     }
 }
 
-/// Lets steps go on where nobody else did.
+/// Resumes steps if the pause was not ended in time.
 async fn resume_after_timeout(state: Weak<Mutex<SnapshotState>>, snapshot: u64) {
     tokio::time::sleep(PAUSE_MAX).await;
     let Some(state) = state.upgrade() else { return };
@@ -224,7 +228,7 @@ async fn resume_after_timeout(state: Weak<Mutex<SnapshotState>>, snapshot: u64) 
     }
 }
 
-/// Forgets a snapshot that nobody reads any more.
+/// Drops a snapshot that is no longer being read.
 async fn expire_when_idle(state: Weak<Mutex<SnapshotState>>, snapshot: u64) {
     loop {
         tokio::time::sleep(EXPIRY_CHECK_INTERVAL).await;

@@ -1,4 +1,5 @@
-//! The decoders for libFuzzer, which searches by coverage: the first byte chooses one, the rest is for it.
+//! Coverage-guided libFuzzer target for the decoders: the first byte selects a decoder and the rest is its
+//! input.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -1,4 +1,4 @@
-//! The decoders, each as a function that takes any bytes.
+//! The decoders, each wrapped in a function that accepts arbitrary bytes.
 
 use crate::{Decoder, seeds};
 use bytes::Bytes;
@@ -21,7 +21,7 @@ use serde_json::{Value, json};
 use std::path::Path;
 use std::sync::Arc;
 
-/// Every decoder.
+/// All decoders.
 pub const DECODERS: &[Decoder] = &[
     Decoder { name: "exec", decode: exec, seeds: seeds::exec },
     Decoder { name: "schedule", decode: schedule, seeds: seeds::schedule },
@@ -40,7 +40,7 @@ pub const DECODERS: &[Decoder] = &[
     Decoder { name: "proof", decode: proof, seeds: seeds::proof },
 ];
 
-/// A line of `fen exec`, which REST and products speak too.
+/// Decodes a line of `fen exec` input, a format that REST and products also use.
 fn exec(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     if let Ok(json) = fen_json::parse(text) {
@@ -56,7 +56,7 @@ fn schedule(bytes: &[u8]) {
     }
 }
 
-/// What people write as TOML: a loan product, as `fen product` takes it, and a node's settings.
+/// Decodes user-written TOML: a loan product as accepted by `fen product`, and a node's configuration.
 fn settings(bytes: &[u8]) {
     let Ok(text) = std::str::from_utf8(bytes) else { return };
     drop(toml::from_str::<Config>(text));
@@ -65,7 +65,7 @@ fn settings(bytes: &[u8]) {
     }
 }
 
-/// A command as log and wire carry it: its kind, then its records.
+/// Decodes a command in its log and wire format: the kind followed by the records.
 fn command(bytes: &[u8]) {
     drop(LoanCommand::decode(bytes));
     drop(BatchOrder::decode(bytes));
@@ -82,18 +82,18 @@ fn entry_batch(bytes: &[u8]) {
     drop(steps::decode_step::<Transfer>(bytes));
 }
 
-/// What one node asks of another's books, and the answer.
+/// Decodes a ledger query between nodes, and its response.
 fn query(bytes: &[u8]) {
     drop(PeerRequest::decode(Bytes::copy_from_slice(bytes)));
     drop(decode_response(Bytes::copy_from_slice(bytes)));
 }
 
-/// What comes in on a lane between nodes.
+/// Decodes the frames received on a stream between nodes.
 fn frame(bytes: &[u8]) {
     drop(fen_net::frames(bytes, StreamKind::Forward));
 }
 
-/// Messages of gRPC, and what they stand for.
+/// Decodes gRPC messages and converts them to domain types.
 fn call(bytes: &[u8]) {
     fn as_message<M: Message + Default, T>(bytes: &[u8], read: fn(&M) -> Result<T, String>) {
         if let Ok(message) = M::decode(bytes) {
@@ -117,7 +117,7 @@ fn call(bytes: &[u8]) {
     drop(records::unpack_results(bytes));
 }
 
-/// A payment file: pain.001, pain.008, CSV or NDJSON, as it begins.
+/// Decodes a payment file: pain.001, pain.008, CSV or NDJSON, detected from its first bytes.
 fn file(bytes: &[u8]) {
     let rules = Rules::default();
     if let Ok(mut source) = open::open(bytes, &rules) {
@@ -131,7 +131,7 @@ fn rules(bytes: &[u8]) {
     }
 }
 
-/// A disk that holds these bytes as a file.
+/// Returns a disk that holds these bytes in a file.
 fn disk(path: &Path, bytes: &[u8]) -> Arc<MemoryDisk> {
     let disk = Arc::new(MemoryDisk::new());
     let directory = path.parent().map_or(Ok(()), |directory| disk.create_dir(directory));

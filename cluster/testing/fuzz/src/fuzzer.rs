@@ -1,7 +1,8 @@
-//! The search that needs nothing but this toolchain: known inputs, changed at random, one after the other.
+//! A mutation fuzzer that needs only the standard toolchain: it runs randomly mutated seed inputs one after
+//! another.
 //!
-//! The same seed tries the same inputs. What brings a decoder down is kept, to be a test of that decoder once it is
-//! repaired.
+//! The same seed generates the same inputs. An input that crashes a decoder is saved, to become a regression
+//! test once the decoder is fixed.
 
 use crate::Decoder;
 use fastrand::Rng;
@@ -9,31 +10,31 @@ use std::any::Any;
 use std::panic::catch_unwind;
 use std::time::{Duration, Instant};
 
-/// How long an input may become.
+/// Maximum size of a mutated input.
 const BYTES_MAX: usize = 1 << 20;
-/// Numbers at which lengths and offsets go wrong.
+/// Boundary values that commonly expose bugs in lengths and offsets.
 const BOUNDARY_VALUES: [u64; 8] = [0, 1, 0x7f, 0xff, 0xffff, 0x7fff_ffff, 0xffff_ffff, u64::MAX];
 
-/// When to stop.
+/// The stop condition of a fuzzing run.
 #[derive(Clone, Copy, Debug)]
 pub enum StopCondition {
-    /// After so many inputs.
+    /// Stop after this many inputs.
     Tries(u64),
-    /// After this long.
+    /// Stop after this duration.
     Time(Duration),
 }
 
-/// What became of a search.
+/// The result of a fuzzing run.
 pub struct FuzzResult {
-    /// Inputs tried.
+    /// Number of inputs tried.
     pub tries: u64,
-    /// Their bytes.
+    /// Total size of those inputs in bytes.
     pub bytes: u64,
-    /// The input that brought the decoder down, and what it said.
+    /// The input that crashed the decoder, with the panic message.
     pub crash: Option<(Vec<u8>, String)>,
 }
 
-/// Tries a decoder's known inputs, and then changed ones.
+/// Runs a decoder on its seed inputs and then on mutations of them.
 pub fn fuzz(decoder: &Decoder, seed: u64, until: StopCondition) -> FuzzResult {
     let (corpus, mut rng, started) = ((decoder.seeds)(), Rng::with_seed(seed), Instant::now());
     assert!(!corpus.is_empty(), "a search begins from something");
@@ -62,7 +63,7 @@ fn panic_message(panic: &(dyn Any + Send)) -> String {
     text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("a panic without words").to_owned()
 }
 
-/// One of the known inputs, with a few changes.
+/// Returns a random seed input with a few mutations applied.
 fn mutated_input(corpus: &[Vec<u8>], rng: &mut Rng) -> Vec<u8> {
     let mut input = corpus[rng.usize(..corpus.len())].clone();
     for _mutation in 0..rng.usize(1..=4) {
@@ -73,7 +74,7 @@ fn mutated_input(corpus: &[Vec<u8>], rng: &mut Rng) -> Vec<u8> {
 }
 
 fn mutate(input: &mut Vec<u8>, other: &[u8], rng: &mut Rng) {
-    // Heads decide most, so half of the changes lie there.
+    // Headers determine most of the control flow, so half of the mutations target them.
     let offset_max = if rng.bool() { input.len().min(64) } else { input.len() };
     let offset = rng.usize(..=offset_max);
     let end = (offset + rng.usize(..=32)).min(input.len());

@@ -1,11 +1,13 @@
-//! Bytes from anywhere for every decoder of Fen: what clients, peers, operators and disks hand in.
+//! Fuzzing of all of Fen's decoders: everything that parses input from clients, peers, operators and disks.
 //!
-//! **Invariants.** A decoder answers or refuses; it never panics, and takes no more memory than what it was sent is worth.
+//! **Invariants.** A decoder returns a value or an error. It never panics, and its memory use is proportional
+//! to the size of its input.
 //!
-//! Two searches share the list of decoders: `fen-fuzz` changes known inputs at random and runs on any toolchain, in every
-//! build; libFuzzer (`cargo xtask fuzz --coverage`) is led by the code that an input reaches.
+//! Two fuzzers share the list of decoders. `fen-fuzz` mutates seed inputs at random and runs on any
+//! toolchain, in every build. libFuzzer (`cargo xtask fuzz --coverage`) is coverage-guided.
 //!
-//! Deliberately absent: what a sound but hostile file does to the books, which the tests of each crate try.
+//! Deliberately out of scope: the effect of a well-formed but malicious file on the ledger, which each
+//! crate's own tests cover.
 
 mod decoders;
 pub mod fuzzer;
@@ -13,12 +15,12 @@ mod seeds;
 
 pub use decoders::DECODERS;
 
-/// One way in.
+/// A fuzz target: one decoder of untrusted input.
 pub struct Decoder {
-    /// What it reads.
+    /// The name of the input format.
     pub name: &'static str,
-    /// Reads any bytes.
+    /// Decodes arbitrary bytes.
     pub decode: fn(&[u8]),
-    /// Inputs that it takes, to begin from.
+    /// Returns valid inputs to use as the seed corpus.
     pub seeds: fn() -> Vec<Vec<u8>>,
 }

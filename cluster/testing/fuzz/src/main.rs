@@ -1,4 +1,4 @@
-//! `fen-fuzz`: see `lib.rs`.
+//! The `fen-fuzz` binary. See `lib.rs`.
 
 use clap::Parser;
 use fen_fuzz::fuzzer::{StopCondition, fuzz};
@@ -79,7 +79,7 @@ fn keep(dir: &Path, name: &str, input: &[u8]) -> Result<PathBuf, String> {
     written.map(|()| path).map_err(|error| format!("{}: {error}", dir.display()))
 }
 
-/// Each known input behind its decoder's number, as the target of libFuzzer reads them.
+/// Writes each seed input prefixed with its decoder's index, the format that the libFuzzer target reads.
 fn write_seeds(dir: &Path) -> Result<(), String> {
     for (decoder_index, decoder) in (0_u8..).zip(DECODERS) {
         for (index, seed) in (decoder.seeds)().into_iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Inputs that the decoders take: the examples that people begin from, and what Fen writes itself.
+//! The seed corpus: the examples that users start from, and data that Fen writes itself.
 
 use fen_api::wire;
 use fen_book::{
@@ -120,7 +120,7 @@ pub(crate) fn log_options() -> WalOptions {
     WalOptions { segment_bytes: 32 << 10, staging_bytes: 16 << 10, ..WalOptions::new(7) }
 }
 
-/// A file's bytes.
+/// Reads the contents of a file.
 fn read_file(disk: &MemoryDisk, name: &str) -> Vec<u8> {
     let file = disk.open(&Path::new(DIR).join(name)).expect(VALID_SEED);
     let mut bytes = vec![0; usize::try_from(file.size().expect(VALID_SEED)).expect(VALID_SEED)];
@@ -163,7 +163,7 @@ pub(crate) fn checkpoint() -> Vec<Vec<u8>> {
     vec![read_file(&disk, MANIFEST_FILE)]
 }
 
-/// The first chunk of a small bank's journal.
+/// Encodes the first chunk of a small bank's journal.
 pub(crate) fn segment() -> Vec<Vec<u8>> {
     let mut book = Book::new();
     let mut clock = 0;

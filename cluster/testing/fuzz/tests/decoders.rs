@@ -1,4 +1,4 @@
-//! A short search; `cargo xtask fuzz` is the long one.
+//! A short fuzzing run. `cargo xtask fuzz` is the long one.
 
 use std::process::Command;
 

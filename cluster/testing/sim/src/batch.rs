@@ -1,4 +1,4 @@
-//! Many seeds, each in a process of its own, and what they came to.
+//! Runs a batch of seeds, each in its own process, and summarises the results.
 
 use crate::marks::MARKS;
 use crate::plan::RunPlan;
@@ -10,13 +10,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-/// What a seed may take of the clock on the wall.
+/// Wall-clock timeout for one seed.
 const SEED_TIMEOUT: Duration = Duration::from_mins(10);
 
-/// How often processes are looked at.
+/// Interval at which child processes are polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// Everything, added up.
+/// Totals over all seeds.
 #[derive(Default)]
 struct SeedTotals {
     seeds: u64,
@@ -28,7 +28,7 @@ struct SeedTotals {
 }
 
 impl SeedTotals {
-    /// What was wrong, if anything was.
+    /// Adds an outcome to the totals and returns its failure, if any.
     fn add(&mut self, outcome: RunOutcome) -> Option<String> {
         self.seeds += 1;
         self.virtual_ms += outcome.virtual_ms;
@@ -42,35 +42,35 @@ impl SeedTotals {
     }
 }
 
-/// Seeds that failed once, each with a line of its story; they are run first.
+/// Regression seeds: seeds that failed in the past, each with a one-line description. They run first.
 const REGRESSION_SEEDS: &str = include_str!("../seeds.txt");
-/// The same of two sites.
+/// Regression seeds for the two-site simulation.
 const SITE_REGRESSION_SEEDS: &str = include_str!("../site_seeds.txt");
 
 fn parse_seeds(list: &str) -> impl Iterator<Item = u64> {
     list.lines().filter_map(|line| line.split_whitespace().next()?.parse().ok())
 }
 
-/// Where the stories of seeds that failed are kept.
+/// Directory for the traces of failed seeds.
 const TRACE_DIR: &str = "target/sim";
 
-/// How many seeds.
+/// The number of seeds to run.
 #[derive(Clone, Copy, Debug)]
 pub enum SeedBudget {
-    /// So many.
+    /// A fixed number of seeds.
     Seeds(u64),
-    /// As many as begin within so long.
+    /// As many seeds as can be started within this duration.
     Within(Duration),
 }
 
-/// Which seeds.
+/// The selection of seeds to run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SeedKind {
-    /// All.
+    /// All seeds.
     Any,
-    /// Those in which a node comes back on an older image of its disk.
+    /// Seeds in which a node restarts from an older image of its disk.
     OldDisks,
-    /// All, with two sites.
+    /// All seeds, simulating two sites.
     Sites,
 }
 
@@ -80,7 +80,8 @@ impl SeedKind {
     }
 }
 
-/// Runs them and prints the summary. The first seed comes once more at the end, and must run as it did before.
+/// Runs the seeds and prints the summary. The first seed is run again at the end to check that it is
+/// deterministic.
 pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -> ExitCode {
     let seed_from_clock = || SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_secs() * 1_000);
     let start_seed = from.unwrap_or_else(seed_from_clock);
@@ -127,7 +128,7 @@ pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -
     ExitCode::from(u8::from(!totals.failed.is_empty()))
 }
 
-/// Runs a seed once more, aloud, into a file.
+/// Reruns a seed verbosely and writes its trace to a file.
 fn save_trace(seed: u64, arguments: &[&str]) -> std::io::Result<PathBuf> {
     let path = Path::new(TRACE_DIR).join(format!("{seed}.txt"));
     std::fs::create_dir_all(TRACE_DIR)?;
@@ -144,7 +145,7 @@ fn save_trace(seed: u64, arguments: &[&str]) -> std::io::Result<PathBuf> {
     Ok(path)
 }
 
-/// After how many seeds, from 0 on, an oracle speaks.
+/// Runs seeds from 0 and returns how many completed up to the first oracle failure, and that failure.
 pub fn first_failure(seeds: u64, jobs: usize, arguments: &[&str]) -> Option<(u64, String)> {
     let (mut completed, mut found) = (0, None);
     run_each(0..seeds, jobs, arguments, |_seed, outcome| {
@@ -156,7 +157,7 @@ pub fn first_failure(seeds: u64, jobs: usize, arguments: &[&str]) -> Option<(u64
     found
 }
 
-/// Each seed in a process of its own, some at once, until there are no more or `done` wants none.
+/// Runs each seed in its own process, `jobs` at a time, until all have run or `on_result` returns `false`.
 fn run_each(
     seeds: impl Iterator<Item = u64>,
     jobs: usize,

@@ -1,5 +1,5 @@
-//! The clients: each does one thing after another, keeps asking under the same ids until it has an answer, and writes
-//! down when it asked, when it was answered, and what.
+//! Simulated clients. Each performs one operation at a time, retries with the same ids until it gets a
+//! response, and records the request time, the response time and the result.
 
 pub mod lender;
 pub mod officers;
@@ -28,74 +28,74 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tonic::{Code as GrpcCode, Request, Status};
 
-/// The currency.
+/// The currency of all payments.
 pub const CNY: LedgerCode = LedgerCode::new(156);
-/// The bank's own account, which every shard keeps a part of.
+/// The bank's own account, which is split across all shards.
 pub const BANK: AccountId = AccountId::new((u64::MAX as u128) << 64 | 1);
 
-/// What ends a reservation.
+/// The flags that post or void a pending transfer.
 pub const POST_OR_VOID: TransferFlags =
     TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
-/// A transfer that was asked for.
+/// A submitted transfer and its result.
 #[derive(Clone, Debug)]
 pub struct SubmittedTransfer {
-    /// As it was sent.
+    /// The transfer as sent.
     pub transfer: Transfer,
-    /// When, in virtual milliseconds.
+    /// The request time, in virtual milliseconds.
     pub requested_ms: u64,
-    /// When its answer came, and what it was.
+    /// The response time and the result, once received.
     pub response: Option<(u64, PackedResult)>,
-    /// The chain that it was sent in, by the first member's place in the history; most stand alone.
+    /// The history indices of the linked chain that contains this transfer. Most chains have length one.
     pub chain: Range<usize>,
 }
 
-/// A balance that was read.
+/// An observed account balance.
 #[derive(Clone, Debug)]
 pub struct BalanceReading {
-    /// Whose.
+    /// The account that was read.
     pub account: AccountId,
-    /// When it was asked for.
+    /// The request time.
     pub requested_ms: u64,
-    /// When the answer came.
+    /// The response time.
     pub responded_ms: u64,
-    /// Debits and credits posted.
+    /// Posted debits and credits.
     pub posted: (u128, u128),
 }
 
-/// All that the clients know.
+/// Everything that the clients have observed.
 #[derive(Default, Debug)]
 pub struct History {
-    /// Every transfer, in the order of asking.
+    /// All transfers, in request order.
     pub transfers: Vec<SubmittedTransfer>,
-    /// Every balance read.
+    /// All balance reads.
     pub readings: Vec<BalanceReading>,
-    /// Every loan event, in the order of asking.
+    /// All loan events, in request order.
     pub loans: Vec<SubmittedLoanEvent>,
-    /// The bank's day, whenever somebody heard it.
+    /// All observations of the business date.
     pub dates: Vec<DateReading>,
-    /// Payment files that came to their end.
+    /// Completed payment files.
     pub files: Vec<CompletedFile>,
-    /// Payers who had lost their role for a while.
+    /// Periods during which a payer had no role that permits payments.
     pub barred: Vec<BarredPeriod>,
-    /// Claims, and what firms paid each other.
+    /// Receivables and payments between firms.
     pub trade: TradeHistory,
 }
 
-/// What clients share.
+/// State shared by all clients.
 #[derive(Clone)]
 pub struct ClientContext {
-    /// Whom they find at each node; the simulated cluster keeps this true.
+    /// The gateway of each node. The simulated cluster keeps this up to date.
     pub endpoints: Arc<Mutex<Vec<Option<ClientEndpoint>>>>,
-    /// What they wrote down.
+    /// The clients' recorded history.
     pub history: Arc<Mutex<History>>,
-    /// Customers' accounts, by shards.
+    /// Customer accounts, grouped by shard.
     pub accounts_by_shard: Arc<Vec<Vec<AccountId>>>,
-    /// What happens.
+    /// The trace of the run.
     pub trace: Trace,
 }
 
-/// How long somebody waits who asks every node at once.
+/// Timeout for a read that is sent to all nodes at once.
 const BROADCAST_READ_TIMEOUT: Duration = Duration::from_millis(400);
 
 fn ids_message(ids: &[AccountId]) -> wire::Ids {
@@ -103,18 +103,19 @@ fn ids_message(ids: &[AccountId]) -> wire::Ids {
 }
 
 impl ClientContext {
-    /// There is one more node.
+    /// Adds a slot for a new node.
     pub fn add_endpoint(&self) {
         lock(&self.endpoints).push(None);
     }
 
-    /// The gateway of some node that runs.
+    /// Returns the gateway of a random node, if that node is running.
     pub fn random_endpoint(&self, rng: &mut Rng) -> Option<ClientEndpoint> {
         let endpoints = lock(&self.endpoints);
         endpoints[rng.index(endpoints.len())].clone().filter(|endpoint| !endpoint.disk_session.has_ended())
     }
 
-    /// `by` is who asked, where grants are in force: accounts that a role does not reach are not there.
+    /// Records balance reads. `caller` is the calling principal if grants are enforced; accounts outside its
+    /// role's scope are reported as not found.
     fn record_readings(&self, ids: &[AccountId], requested_ms: u64, reply: wire::Accounts, caller: Option<&Principal>) {
         let responded_ms = self.trace.elapsed_ms();
         let mut history = lock(&self.history);
@@ -136,51 +137,51 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// How a call may end badly.
+/// The ways in which a call can fail.
 enum CallError {
-    /// Ask again; this is why.
+    /// A retryable failure, with the reason.
     Retryable(String),
-    /// It was refused for good.
+    /// A permanent rejection.
     Rejected(String),
 }
 
-/// One client.
+/// A simulated client.
 pub struct SimClient {
-    /// From 1.
+    /// The client number, starting at 1.
     pub number: u64,
-    /// Its choices.
+    /// The source of the client's random choices.
     pub rng: Rng,
-    /// Where it lives.
+    /// The state shared with other clients.
     pub context: ClientContext,
-    /// Who it is by name, where grants are in force.
+    /// The client's principal, if grants are enforced.
     pub principal: Option<Principal>,
-    /// Whether it wants to know that it may not, or asks until it may.
+    /// Whether permission errors are returned instead of being retried until access is granted.
     reports_denials: bool,
     last_id: u64,
     pending_transfers: Vec<Transfer>,
 }
 
 impl SimClient {
-    /// A client that has done nothing yet.
+    /// Creates a client with an empty history.
     pub fn new(seed: u64, number: u64, context: ClientContext) -> Self {
         let rng = Rng::new(seed ^ number, "client");
         let (principal, reports_denials) = (None, false);
         Self { number, rng, context, principal, reports_denials, last_id: 0, pending_transfers: Vec::new() }
     }
 
-    /// The same under a name.
+    /// Sets the client's principal.
     #[must_use]
     pub fn with_principal(self, principal: Option<Principal>) -> Self {
         Self { principal, ..self }
     }
 
-    /// The same, who wants to hear what it may not do.
+    /// Makes the client return permission errors instead of retrying.
     #[must_use]
     pub fn reports_denials(self) -> Self {
         Self { reports_denials: true, ..self }
     }
 
-    /// So many things, one after another.
+    /// Performs the given number of operations sequentially.
     pub async fn run(mut self, operations: u64) {
         for _operation in 0..operations {
             tokio::time::sleep(self.rng.delay(0, 400)).await;
@@ -203,7 +204,8 @@ impl SimClient {
         let random_shard = self.rng.index(self.context.accounts_by_shard.len());
         let index = if self.rng.chance(450_000) { random_shard } else { payer_shard };
         let payee = self.random_account_on(index);
-        // A payee whom nobody knows: his shard refuses what the payer's has reserved.
+        // Sometimes use a nonexistent payee, so that the payee's shard rejects what the payer's shard has
+        // reserved.
         let payee = if self.rng.chance(30_000) { AccountId::new(payee.get() + 1) } else { payee };
         let amount = self.rng.between(1, 500);
         let next_id = self.next_id();
@@ -233,7 +235,8 @@ impl SimClient {
                 } else {
                     TransferFlags::VOID_PENDING_TRANSFER
                 };
-                // The accounts are named, so that the batch is routed without looking for the pending first.
+                // Specify the accounts, so that the batch is routed without first looking up the pending
+                // transfer.
                 Transfer {
                     flags,
                     pending_id: pending.id,
@@ -256,7 +259,7 @@ impl SimClient {
         self.context.accounts_by_shard[shard][self.rng.index(account_count)]
     }
 
-    /// Events that stand alone, and here and there a chain of two or three.
+    /// Generates a batch of independent events with an occasional linked chain of two or three.
     fn random_batch(&mut self) -> (Vec<Transfer>, Vec<Range<usize>>) {
         let count = self.rng.between(1, 6);
         let (mut batch, mut chains) = (Vec::new(), Vec::new());
@@ -265,7 +268,7 @@ impl SimClient {
             let first = batch.len();
             for position in 1..=chain_len {
                 let mut event = self.random_transfer();
-                // What ends a reservation stands alone.
+                // Posts and voids are never part of a chain.
                 while chain_len > 1 && event.flags.intersects(POST_OR_VOID) {
                     event = self.random_transfer();
                 }
@@ -327,8 +330,8 @@ impl SimClient {
         self.context.record_readings(&ids, requested_ms, reply, self.principal.as_ref());
     }
 
-    /// Asks every node at once, and none a second time: one that leads no longer and does not know it shows itself
-    /// while the others go on without it.
+    /// Reads from all nodes at once, without retries. This exposes a deposed leader that still serves reads
+    /// while the other nodes make progress.
     async fn read_from_all_nodes(&mut self, ids: Vec<AccountId>) {
         let endpoints: Vec<ClientEndpoint> = lock(&self.context.endpoints).iter().flatten().cloned().collect();
         let tasks: Vec<_> = endpoints
@@ -349,12 +352,12 @@ impl SimClient {
             })
             .collect();
         for task in tasks {
-            // A panic there was heard.
+            // A panic in the task has already been reported.
             drop(task.await);
         }
     }
 
-    /// Mostly those who were paid just now: an old answer about them is a wrong one.
+    /// Picks accounts to read, mostly recent payees, for which a stale read is detectably wrong.
     fn accounts_to_read(&mut self) -> Vec<AccountId> {
         let shard = self.rng.index(self.context.accounts_by_shard.len());
         let shard = self.context.accounts_by_shard[shard].clone();
@@ -371,19 +374,20 @@ impl SimClient {
         ids
     }
 
-    /// Asks one node after another until one answers. Nothing that is asked so can be refused as a whole.
+    /// Retries on random nodes until one responds. Use it only for requests that can never be rejected as a
+    /// whole.
     async fn call_with_retry<T, F: Future<Output = Result<T, Status>>>(&mut self, call: impl Fn(ClientEndpoint) -> F) -> T {
         match self.try_call_with_retry(call).await {
             Ok(response) => response,
             Err(reason) => {
                 self.context.trace.fail(&format!("client {} was refused: {reason}", self.number));
-                // The run has failed; nothing more is to be learnt from this client.
+                // The run has failed, so this client has nothing more to contribute.
                 std::future::pending().await
             }
         }
     }
 
-    /// The same for what can; the reason.
+    /// Retries like `ask`, but returns the reason if the request is rejected.
     pub async fn try_call_with_retry<T, F: Future<Output = Result<T, Status>>>(
         &mut self,
         call: impl Fn(ClientEndpoint) -> F,
@@ -434,7 +438,7 @@ impl SimClient {
             () = disk_session.ended() => return Err(CallError::Retryable("the node is gone".to_owned())),
             response = tokio::time::timeout(timeout, request) => response,
         };
-        // One answer in fifty is lost on the way.
+        // Drop one response in fifty.
         if self.rng.chance(20_000) {
             self.context.trace.cover("an answer was lost on its way to the client");
             return Err(CallError::Retryable("its answer was lost".to_owned()));
@@ -452,7 +456,7 @@ impl SimClient {
         }
     }
 
-    /// Opens all accounts, before the others begin.
+    /// Creates all accounts before the other clients start.
     pub async fn open_accounts(&mut self) {
         let customers = self.context.accounts_by_shard.iter().flatten().copied().collect::<Vec<_>>();
         let flags = |next_id: AccountId| {
@@ -482,7 +486,7 @@ impl SimClient {
     }
 }
 
-/// The calls as the network's side of the gateway makes them.
+/// The gateway's RPCs, invoked the same way as by the network layer.
 trait GatewayCalls {
     fn submit_packed(
         &self,
@@ -519,7 +523,7 @@ impl GatewayCalls for fen_cluster::gateway::Gateway {
     }
 }
 
-/// The status of a transfer's result.
+/// Decodes the status of a transfer result.
 pub fn status_of(result: PackedResult) -> Option<CreateTransferStatus> {
     CreateTransferStatus::from_number(result.status)
 }

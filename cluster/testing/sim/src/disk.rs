@@ -1,7 +1,9 @@
-//! A node's disk in one life of the node: the memory disk underneath outlives it.
+//! A node's disk for one run of the node, from start to crash or stop. The underlying memory disk outlives
+//! this session.
 //!
-//! Once the life has ended, by the simulated cluster's will or in the middle of a chosen call, every call fails and changes
-//! nothing: tasks of a life that is over may still run for a moment, and must not touch what the next one finds.
+//! The session is ended by the simulated cluster or in the middle of a chosen call. After that, every call
+//! fails without effect: tasks of the ended run may keep running briefly and must not change what the next
+//! run reads.
 
 use crate::trace::Trace;
 use fen_store::disk::{Disk, File, MemoryDisk};
@@ -11,7 +13,7 @@ use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::Notify;
 
-/// One life.
+/// A node's disk session, from start to crash or stop.
 #[derive(Clone)]
 pub struct DiskSession {
     inner: Arc<Inner>,
@@ -21,24 +23,25 @@ struct Inner {
     disk: MemoryDisk,
     trace: Trace,
     has_ended: AtomicBool,
-    /// Calls until the power goes; below zero, it stays.
+    /// Number of calls until power is lost. Negative if no power loss is scheduled.
     calls_until_power_loss: AtomicI64,
-    /// Writes to books, not to the log, of which one is lost or goes astray; below zero, none.
+    /// Number of writes to ledger files (not the log) until a write fault is injected. Negative if none is
+    /// scheduled.
     writes_until_fault: AtomicI64,
     bad_write: Mutex<BadWrite>,
     ended: Notify,
     on_end: Box<dyn Fn() + Send + Sync>,
 }
 
-/// What becomes of one write that the disk reports done.
+/// A fault injected into one write that the disk reports as successful.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum BadWrite {
-    /// It never happens.
+    /// The write is lost.
     #[default]
     Lost,
-    /// It lands one block further.
+    /// The write lands one block past its offset.
     Misdirected,
-    /// One of its bits is wrong.
+    /// One bit of the data is flipped.
     BitFlip,
 }
 
@@ -47,7 +50,7 @@ fn stopped_error() -> io::Error {
 }
 
 impl DiskSession {
-    /// Begins; `on_end` is called once, at the very call in which it ends.
+    /// Starts a session. `on_end` is called once, within the call that ends the session.
     pub fn begin(disk: MemoryDisk, trace: Trace, on_end: impl Fn() + Send + Sync + 'static) -> Self {
         let inner = Inner {
             disk,
@@ -62,7 +65,7 @@ impl DiskSession {
         Self { inner: Arc::new(inner) }
     }
 
-    /// Ends it.
+    /// Ends the session.
     pub fn end(&self) {
         if !self.inner.has_ended.swap(true, Ordering::SeqCst) {
             (self.inner.on_end)();
@@ -70,12 +73,12 @@ impl DiskSession {
         }
     }
 
-    /// Whether it has ended.
+    /// Returns whether the session has ended.
     pub fn has_ended(&self) -> bool {
         self.inner.has_ended.load(Ordering::SeqCst)
     }
 
-    /// Waits for its end.
+    /// Waits for the session to end.
     pub async fn ended(&self) {
         let ended = self.inner.ended.notified();
         if !self.has_ended() {
@@ -83,18 +86,18 @@ impl DiskSession {
         }
     }
 
-    /// The power goes in the middle of a call, after so many more.
+    /// Schedules a power loss in the middle of a call, after `calls` more calls.
     pub fn lose_power_after(&self, calls: u64) {
         self.inner.calls_until_power_loss.store(i64::try_from(calls).unwrap_or(i64::MAX), Ordering::SeqCst);
     }
 
-    /// One of the next writes to the books is reported done, and is not.
+    /// Schedules a silent fault in one of the next writes to ledger files.
     pub fn inject_bad_write(&self, writes: u64, kind: BadWrite) {
         *self.inner.bad_write.lock().unwrap_or_else(PoisonError::into_inner) = kind;
         self.inner.writes_until_fault.store(i64::try_from(writes).unwrap_or(i64::MAX), Ordering::SeqCst);
     }
 
-    /// Does a call, unless the life is over or ends with it.
+    /// Performs a call. Fails if the session has ended or ends during the call.
     fn call<T>(&self, operation: impl FnOnce(&MemoryDisk) -> io::Result<T>) -> io::Result<T> {
         let inner = &*self.inner;
         if self.has_ended() {
@@ -103,7 +106,7 @@ impl DiskSession {
         if inner.calls_until_power_loss.load(Ordering::SeqCst) >= 0
             && inner.calls_until_power_loss.fetch_sub(1, Ordering::SeqCst) == 0
         {
-            // The device has the call; what the crash leaves of it is the dice's business.
+            // The device receives the call. The RNG decides how much of it survives the crash.
             drop(operation(&inner.disk));
             inner.trace.cover("the power went in the middle of a call");
             self.end();
@@ -116,7 +119,7 @@ impl DiskSession {
         Arc::new(SessionFile { session: self.clone(), path: path.to_owned(), file })
     }
 
-    /// What becomes of a write of the books at this moment.
+    /// Returns the fault to inject into the current write to a ledger file, if any.
     fn next_bad_write(&self, path: &Path) -> Option<BadWrite> {
         let inner = &*self.inner;
         if path.starts_with("log") || inner.writes_until_fault.load(Ordering::SeqCst) < 0 {
@@ -177,7 +180,7 @@ impl File for SessionFile {
         self.session.inner.trace.mix(offset << 32 | u64::from(crc32c::crc32c(buffer)));
         self.session.call(|_| match self.session.next_bad_write(&self.path) {
             None => self.file.write_at(buffer, offset),
-            // The file has its length all the same.
+            // The file still grows to its full length.
             Some(BadWrite::Lost) => self.file.allocate(offset + buffer.len() as u64),
             Some(BadWrite::Misdirected) => self.file.write_at(buffer, offset + BLOCK_BYTES),
             Some(BadWrite::BitFlip) => {

@@ -1,7 +1,8 @@
-//! A command that fails an assertion on every member of its shard, on three nodes: within a minute all other customers go on, its sender
-//! hears that it failed, and a restart and a new member behind it pass it over as well.
+//! A three-node scenario in which a command fails an assertion on every replica of its shard. All other
+//! customers must be served within a minute, the sender must receive an error, and a restarted or newly added
+//! replica must skip the command too.
 //!
-//! The failure is planted in the book ([`fen_book::planted`]), so the panics that are printed belong to it.
+//! The failure is injected into the book ([`fen_book::planted`]), so the printed panics are expected.
 
 use crate::oracle;
 use crate::sim_cluster::{SimCluster, address};
@@ -24,17 +25,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::{Code as RpcCode, Request, Response, Status};
 
-/// Others wait no longer than this.
+/// Maximum time that other clients may have to wait.
 const TIMEOUT: Duration = Duration::from_mins(1);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 const CNY: LedgerCode = LedgerCode::new(156);
-/// What fails: a payment, and a loan at the end of its day.
+/// The ids that trigger failures: a payment, and a loan during end-of-day processing.
 const FAILING_PAYMENT_ID: u128 = 0xfa11_0010;
 const FAILING_LOAN_ID: u128 = 0xfa11_0011;
-/// Payments of which some fail at their payees' shards, and their payees.
+/// The base id of the cross-shard payments, some of which fail on the payee's shard, and the number of
+/// payees.
 const CROSS_SHARD_BASE_ID: u128 = 0xfa11_1000;
 const PAYEES: u128 = 4;
-/// Payments that are made beside the one that fails, and as many again behind it.
+/// Number of payments made concurrently with the failing one. The same number is made after it.
 const PAYMENTS: u128 = 20;
 
 struct TestCluster {
@@ -42,7 +44,7 @@ struct TestCluster {
 }
 
 impl TestCluster {
-    /// Asks one node after another until one answers, or says that it never will.
+    /// Tries each node in turn until one responds or permanently rejects the request.
     async fn call_with_retry<T, F>(&self, call: impl Fn(Gateway) -> F) -> Result<T, String>
     where
         F: Future<Output = Result<Response<T>, Status>>,
@@ -82,7 +84,7 @@ impl TestCluster {
         }
     }
 
-    /// The status of a payment from the first account to another one.
+    /// Pays from the first account to `payee` and returns the status.
     async fn transfer(&self, id: u128, payee: u128) -> Result<u16, String> {
         let transfer = Transfer {
             id: TransferId::new(id),
@@ -108,7 +110,8 @@ impl TestCluster {
         .await
     }
 
-    /// All members' books are right and the same, and these commands are listed.
+    /// Waits until the ledgers of all replicas are valid and identical, and exactly the given commands are
+    /// listed as skipped.
     async fn wait_until_consistent(&self, replicas: usize, expected_skipped: &[&str]) -> Result<(), String> {
         let started = Instant::now();
         loop {
@@ -117,7 +120,7 @@ impl TestCluster {
             let verified = verified.await?;
             let mut skipped: Vec<&str> =
                 verified.passed_over.iter().map(|skipped| skipped.op.as_str()).collect();
-            // Its sender may have asked a second leader before the first entry was listed.
+            // The sender may have retried on a second leader before the first entry was listed.
             skipped.dedup();
             let faults = oracle::verify_errors(&verified);
             if faults.is_empty() && verified.members.len() == replicas && skipped == expected_skipped {
@@ -131,7 +134,7 @@ impl TestCluster {
     }
 }
 
-/// It exists where a leader had taken it and did not live to say so.
+/// The status is `Exists` if a leader committed the payment but stopped before responding.
 fn is_paid(status: u16) -> bool {
     status == 0 || status == CreateTransferStatus::Exists.number()
 }
@@ -144,7 +147,7 @@ fn date(text: &str) -> BusinessDate {
     BusinessDate::new(Day::parse(text).map_or(0, Day::number))
 }
 
-/// One payment fails while others are under way.
+/// Checks that one payment fails without blocking concurrent payments.
 async fn check_failing_payment(cluster: &TestCluster) -> Result<(), String> {
     plant(FAILING_PAYMENT_ID);
     let started = Instant::now();
@@ -166,7 +169,7 @@ async fn check_failing_payment(cluster: &TestCluster) -> Result<(), String> {
     cluster.wait_until_consistent(3, &["create_transfers"]).await
 }
 
-/// A loan fails when its day is closed: the day ends for the other one.
+/// Checks that end-of-day processing completes for the other loan when one loan fails.
 async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
     let terms = SpecifiedTerms {
         rate: Percent::parse("12").map(Rate::annual),
@@ -201,7 +204,8 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
     if is_listed { Ok(()) } else { Err(format!("listed are {skipped:?}")) }
 }
 
-/// Payments fail where they come in from another shard: they are given up, their payer has the money back, and others go on.
+/// Checks that cross-shard payments that fail on the receiving shard are aborted, the payer is refunded, and
+/// other payments continue.
 async fn check_failing_cross_shard_payments(seed: u64) -> Result<(), String> {
     let limits = Limits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
     let mut simulated = SimCluster::build(seed, 3, 2, limits, Trace::start(false));
@@ -273,7 +277,7 @@ async fn run_scenario(seed: u64) -> Result<(), String> {
     check_failing_cross_shard_payments(seed).await.map_err(|reason| format!("payments between shards: {reason}"))
 }
 
-/// Tells the story, and says whether it went right.
+/// Runs the scenario and reports whether it passed.
 pub fn run(seed: u64) -> ExitCode {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     let result = runtime.map_err(|error| error.to_string()).and_then(|runtime| runtime.block_on(run_scenario(seed)));

@@ -1,11 +1,14 @@
-//! A whole cluster in one thread from one seed: the shipped code for log, consensus, checkpoint, snapshots, directory,
-//! proposer, router and gateway, on simulated time, network and disk.
+//! Deterministic simulation of a complete cluster on one thread from one seed. It runs the production code
+//! for the log, consensus, checkpoints, snapshots, cluster directory, proposer, router and gateway on
+//! simulated time, network and disk.
 //!
-//! First things go wrong ([`plan`]) while clients go on asking ([`clients`]), and nothing may be wrong; then all is
-//! put right, and everything must come to its end; then the [`oracle`]s judge. The same seed gives the same hash of
-//! everything that happened, on any machine ([`entropy`]).
+//! A run has three phases. First, faults are injected ([`plan`]) while clients keep sending requests
+//! ([`clients`]), and safety must hold. Then all faults are healed, and every operation must complete.
+//! Finally, the [`oracle`]s check the result. The same seed gives the same trace hash on any machine
+//! ([`entropy`]).
 //!
-//! Deliberately absent: what lies above the gateway's calls (gRPC, TLS), which has tests on real sockets.
+//! Deliberately out of scope: the layers above the gateway's calls (gRPC, TLS), which are tested on real
+//! sockets.
 
 pub mod log_recorder;
 pub mod clients;

@@ -1,6 +1,7 @@
-//! What the shards' logs said, written down as their members were about to apply it.
+//! Records the entries of each shard's log just before its replicas apply them.
 //!
-//! **Invariant.** At one place of a log all members apply the same. What a second book makes of it, `oracle::second_book` says.
+//! **Invariant.** All replicas apply the same entry at the same log index. `oracle::shadow_book` checks the
+//! result of replaying the entries on a second book.
 
 use crate::trace::Trace;
 use bytes::Bytes;
@@ -10,13 +11,13 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::sync::{Mutex, PoisonError};
 
-/// What a log has at each place, by its index.
+/// The term and entry batch at each index of a log.
 pub(crate) type ShardLog = BTreeMap<u64, (u64, EntryBatch)>;
 
-/// See the module.
+/// A record of all applied log entries. See the module documentation.
 pub struct LogRecorder {
     pub(crate) logs: Mutex<BTreeMap<u32, ShardLog>>,
-    /// By shard, its parent, and how much that had applied.
+    /// For each shard, its parent shard and the index that the parent had applied.
     pub(crate) copies: Mutex<BTreeMap<u32, (u32, u64)>>,
     pub(crate) trace: Trace,
 }
@@ -26,7 +27,7 @@ impl ApplyObserver for LogRecorder {
         let mut logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
         match logs.entry(shard).or_default().entry(position.index) {
             Entry::Vacant(vacant) => {
-                // What is kept must not hold on to the buffer that it came in.
+                // Copy the body, so that the record does not keep the receive buffer alive.
                 let body = Bytes::copy_from_slice(&entry_batch.body);
                 vacant.insert((position.term, EntryBatch { timestamp: entry_batch.timestamp, body }));
             }
@@ -48,12 +49,12 @@ impl ApplyObserver for LogRecorder {
 }
 
 impl LogRecorder {
-    /// Nothing has happened yet.
+    /// Creates an empty record.
     pub fn new(trace: Trace) -> Self {
         Self { logs: Mutex::default(), copies: Mutex::default(), trace }
     }
 
-    /// Most disks have gone back in time: what they held since is nowhere any more.
+    /// Clears the record after a majority of disks has been rolled back, which loses all later entries.
     pub(crate) fn clear(&self) {
         self.logs.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }

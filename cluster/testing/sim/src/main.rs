@@ -1,4 +1,4 @@
-//! The simulator's command.
+//! The simulator's command-line entry point.
 //!
 //! ```text
 //! fen-sim 7                    one seed, with its story
@@ -76,7 +76,7 @@ fn main() -> ExitCode {
         let (seed, run) =
             (options.seed.unwrap_or(0), if options.failures { failures::run } else { scripts::run });
         entropy::set_seed(seed);
-        // A thread of its own draws its randomness anew, after the seed is set.
+        // A new thread reinitialises its random state, now that the seed is set.
         let result = std::thread::spawn(move || run(seed)).join();
         return result.unwrap_or(ExitCode::from(1));
     }
@@ -104,7 +104,7 @@ fn run_single_seed(seed: u64, options: &SimOptions) -> ExitCode {
     });
     marks::install_subscriber(options.log);
     let panics = run::install_panic_hook();
-    // A thread of its own draws its randomness anew, after the seed is set.
+    // A new thread reinitialises its random state, now that the seed is set.
     let verbose = !options.quiet;
     let run = if options.sites { sites::run } else { run::run };
     let result = std::thread::spawn(move || run(seed, verbose)).join();

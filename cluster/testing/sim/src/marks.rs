@@ -1,5 +1,5 @@
-//! Coverage: rare things that a large number of seeds should reach. The simulated cluster marks what it sees ([`crate::story`]); what
-//! only a node knows, it says in its own log, and is heard here.
+//! Coverage marks: rare events that a large number of seeds should reach. The simulated cluster records those
+//! that it can observe ([`crate::story`]). Events known only to a node are captured here from its log.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -8,7 +8,7 @@ use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 use tracing::{Event, Metadata, Subscriber};
 
-/// What nodes say in their logs, and what it is called in the summary.
+/// Pairs of a node's log message and the name of its coverage mark in the summary.
 const LOG_MARKS: &[(&str, &str)] = &[
     ("a shard has moved away from this node", "a shard left a node"),
     ("membership", "a step from members that are to members that are wanted"),
@@ -25,7 +25,7 @@ const LOG_MARKS: &[(&str, &str)] = &[
     ("a segment is repaired", "a damaged segment was mended from another member's"),
 ];
 
-/// What a large number of seeds should reach.
+/// The coverage marks that a large number of seeds should reach.
 pub const MARKS: &[&str] = &[
     "a backup was opened",
     "a bit of the books rotted",
@@ -114,7 +114,8 @@ impl Visit for EventMessage {
     }
 }
 
-/// Knows no spans: the replication library opens one at every turn, and keeping them would cost more than the simulated cluster.
+/// Ignores spans: the Raft library opens them constantly, and tracking them would cost more than the
+/// simulated cluster itself.
 impl Subscriber for MarkSubscriber {
     fn enabled(&self, metadata: &Metadata<'_>) -> bool {
         metadata.is_event() && metadata.target().starts_with("fen")
@@ -135,7 +136,8 @@ impl Subscriber for MarkSubscriber {
     fn exit(&self, _span: &Id) {}
 }
 
-/// Listens to what the nodes log; aloud, it is printed instead.
+/// Installs a subscriber that counts coverage marks in the nodes' logs or, in verbose mode, prints the logs
+/// instead.
 pub fn install_subscriber(is_verbose: bool) {
     if is_verbose {
         tracing_subscriber::fmt().without_time().with_writer(std::io::stderr).init();
@@ -144,7 +146,7 @@ pub fn install_subscriber(is_verbose: bool) {
     }
 }
 
-/// What was heard in this process.
+/// Returns the count of each coverage mark logged in this process.
 pub fn logged_marks() -> BTreeMap<String, u64> {
     let counts = MARK_COUNTS.lock().unwrap_or_else(PoisonError::into_inner);
     counts.iter().map(|(mark, count)| ((*mark).to_owned(), *count)).collect()

@@ -1,16 +1,18 @@
-//! Tries the oracles: each known bug is planted, and must be found within so many seeds.
+//! Mutation test of the oracles: each known bug is injected and must be detected within a fixed number of
+//! seeds.
 
 use crate::batch;
 use fen_raft::mutations::Bug;
 pub use fen_raft::mutations::inject;
 use std::process::ExitCode;
 
-/// All bugs.
+/// All injectable bugs.
 pub const ALL: [Bug; 15] = Bug::ALL;
-/// Each must be found within so many seeds.
+/// The number of seeds within which each bug must be detected.
 const SEEDS_MAX: u64 = 200;
 
-/// Plants each bug in turn, and prints after how many seeds an oracle spoke, and what it said.
+/// Injects each bug in turn, and prints how many seeds it took an oracle to detect it and the failure
+/// reported.
 pub fn run(jobs: usize) -> ExitCode {
     let mut missed = 0_u8;
     for (number, bug) in ALL.into_iter().enumerate() {

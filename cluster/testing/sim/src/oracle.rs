@@ -1,18 +1,19 @@
-//! What must hold, whatever happened.
+//! Oracles: the properties that must hold after any run.
 //!
-//! Every answer bears the stamp of its event, and stamps rise along a shard's log: so the clients' answers, and the
-//! stamps of the records by which transfers crossed from shard to shard, say in which order everything was applied
-//! ([`trail`]). The naive model applies it all again in that order and must give the same answers and the same
-//! balances; and what was read must be what the books held at some moment between question and answer ([`answers`]).
-//! That is linearizability, checked exactly, since the order is known and need not be searched for; small histories
-//! are searched all the same, by somebody else's checker ([`registers`]).
+//! Every response carries the timestamp of its event, and timestamps increase along a shard's log. The
+//! clients' responses and the timestamps of cross-shard transfer records therefore give the order in which
+//! everything was applied ([`trail`]). The reference model replays everything in that order and must produce
+//! the same responses and balances. Every read must return a state that the ledger held at some point between
+//! request and response ([`responses`]). This is an exact linearizability check, since the order is known and
+//! need not be searched for. Small histories are also searched by a third-party checker ([`registers`]).
 //!
-//! Where a shard was born in the run, stamps of one account are two shards', and the model is left out: the second books and
-//! what clients find stay.
+//! If a shard was created during the run, an account's timestamps come from two shards and the model check is
+//! skipped. The shadow books and the client lookups are still checked.
 //!
-//! The naive model knows no loans: those, and everything else once more, a second book of each shard applies as the
-//! log has it ([`second_book`]), and what clients heard is held against that ([`loans`]). Who was let do it, [`grants`]
-//! holds against the log. Claims and rules have a judge of their own, too ([`claims`]).
+//! The reference model has no loans. A shadow book for each shard replays the log, covering loans and
+//! everything else again ([`shadow_book`]), and the clients' responses are compared with it ([`loans`]).
+//! [`grants`] checks authorisation against the log. Receivables and spending rules have their own oracle
+//! ([`receivables`]).
 
 pub mod responses;
 pub mod backups;
@@ -37,28 +38,28 @@ use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// How long a node may take to let somebody look into its machine.
+/// Timeout for inspecting a node's state machine.
 const INSPECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// One replica, looked into.
+/// The inspected state of one replica.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReplicaView {
-    /// Commands applied.
+    /// The number of commands applied.
     pub applied: u64,
-    /// Of its books.
+    /// The digest of the replica's ledger.
     pub digest: [u8; 32],
-    /// Its clock, where it stands.
+    /// The current value of the replica's clock.
     pub clock: u64,
 }
 
-/// Remembers the digest of each shard at each place, and compares.
+/// Records each shard's digest at each log position and compares replicas against it.
 #[derive(Default)]
 pub struct Digests {
     seen: BTreeMap<(u32, u64), ([u8; 32], u64, u64)>,
 }
 
 impl Digests {
-    /// Looks into every replica that runs.
+    /// Inspects every running replica.
     pub async fn inspect(&mut self, sim_cluster: &SimCluster) {
         for host in &sim_cluster.hosts {
             let Some((node, incarnation)) = &host.running else { continue };
@@ -77,7 +78,8 @@ impl Digests {
         }
     }
 
-    /// The digest and the clock of the replicas of a shard after so many commands, if anybody looked.
+    /// Returns the digest and clock of a shard's replicas after `applied` commands, if a replica was
+    /// inspected at that position.
     pub fn at(&self, shard: u32, applied: u64) -> Option<([u8; 32], u64)> {
         self.seen.get(&(shard, applied)).map(|(digest, clock, _)| (*digest, *clock))
     }
@@ -98,7 +100,7 @@ impl Digests {
     }
 }
 
-/// The shard of a customer's account.
+/// Returns the shard of a customer account.
 pub fn shard_of_account(directory: &fen_cluster::directory::Directory, account: AccountId) -> Option<u32> {
     match home(account) {
         Home::Slot(slot) => directory.shard_of(slot).map(|group| group.0),
@@ -106,7 +108,7 @@ pub fn shard_of_account(directory: &fen_cluster::directory::Directory, account: 
     }
 }
 
-/// Every replica against the model, account by account, and audited.
+/// Audits every replica and compares each of its accounts with the model.
 pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Model>, accounts: &[AccountId]) {
     let accounts = [accounts, &clearing_accounts(sim_cluster.shards, CNY)].concat();
     let accounts = &accounts[..];
@@ -137,7 +139,7 @@ pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Mod
                         .fail(&format!("shard {shard} on node {}: debits are not credits", host.id));
                 }
             }
-            // Replicas may stand at different moments; each is held against the model at its own.
+            // Replicas may be at different points in time. Each is compared with the model at its own clock.
             let Some(mut model) = models.get(&shard).cloned() else { continue };
             model.apply(&Command::Pulse, clock);
             let expected = model.lookup_accounts(accounts);
@@ -165,8 +167,8 @@ fn balances(account: &Account) -> [u128; 4] {
     ]
 }
 
-/// Every transfer that was answered `posted` is found, as it was asked for and under the stamp of its answer; nothing
-/// that was refused is.
+/// Checks that every transfer acknowledged as `posted` exists as requested, with the timestamp of its
+/// response, and that no rejected transfer exists.
 pub async fn check_presence(sim_cluster: &SimCluster, history: &History, trail: &Trail) {
     let Some(endpoint) = (0..sim_cluster.hosts.len()).find_map(|index| sim_cluster.endpoint(index)) else {
         return;
@@ -214,13 +216,13 @@ pub async fn check_presence(sim_cluster: &SimCluster, history: &History, trail: 
     }
 }
 
-/// What `fen verify` finds: between members and shards, and in each member's books.
+/// Returns the errors found by `fen verify`: across replicas and shards, and in each replica's ledger.
 pub fn verify_errors(verified: &wire::VerifyReply) -> Vec<&String> {
     let replica_errors = verified.members.iter().flat_map(|member| &member.faults);
     verified.faults.iter().chain(replica_errors).collect()
 }
 
-/// What is on its way between shards, all told: nothing, once all is quiet.
+/// Checks that the total in transit between shards is zero once the cluster is quiescent.
 pub async fn check_clearing(sim_cluster: &SimCluster) {
     let mut sums: BTreeMap<AccountId, [u128; 4]> = BTreeMap::new();
     for shard in 1..=sim_cluster.shards {

@@ -1,123 +1,128 @@
-//! What goes wrong in one run, drawn from its seed before it begins.
+//! The fault plan of one run, generated from its seed before the run starts.
 //!
-//! **The promise.** Books survive and stay right as long as of each shard's members a majority has its disk. So any
-//! number of nodes may crash, lose their power, be cut off, be slow or have wrong clocks, all at once; but only one
-//! disk of a simulated cluster is made to lie (lose, misdirect or garble a write of the books, rot). A disk is lost for good only while no
-//! other is: another node first takes the place of the one before; where a disk lies, it is that one. The log's last
-//! write is not made to rot: no log can tell that from a write that the power cut short.
+//! **Fault model.** The ledger survives and stays correct as long as a quorum of each shard's replicas keep
+//! their disks. Any number of nodes may therefore crash, lose power, be partitioned, be slow or have skewed
+//! clocks, all at once. Only one disk per simulated cluster suffers silent corruption (lost, misdirected or
+//! corrupt ledger writes, or bit rot). A disk is lost permanently only while no other is: the previous node
+//! is replaced first, and if there is a corrupting disk, it is the one that is lost. Bit rot is never
+//! injected into the log's last write, because no log can distinguish that from a write torn by a power
+//! failure.
 
 use crate::rng::Rng;
 use crate::disk::BadWrite;
 use crate::wire::NetworkConditions;
 use fen_net::Release;
 
-/// One thing that goes wrong.
+/// One fault to inject.
 #[allow(missing_docs, reason = "each line above a kind of trouble says what its numbers are")]
 #[derive(Clone, Copy, Debug)]
 pub enum PlannedFault {
-    /// The process is killed and started again.
+    /// The process is killed and restarted.
     Kill { node: usize, down_ms: u64 },
-    /// The power goes, at once or in the middle of one of the next calls to the disk.
+    /// The node loses power, immediately or during one of the next disk calls.
     PowerLoss { node: usize, after_calls: Option<u64>, down_ms: u64 },
-    /// All lose their power.
+    /// All nodes lose power.
     ClusterPowerLoss { down_ms: u64 },
-    /// Two sides do not hear each other; bit `i` says on which side node `i` is.
+    /// A network partition into two sides. Bit `i` selects the side of node `i`.
     Partition { sides: u64, duration_ms: u64 },
-    /// One direction is silent.
+    /// Traffic is dropped in one direction.
     OneWay { from: usize, to: usize, duration_ms: u64 },
-    /// A node does not hear the directory's leader: it judges its callers by grants that are old.
+    /// A node receives nothing from the cluster directory's leader, so it authorises callers with stale
+    /// grants.
     DirectoryCutOff { random: usize, duration_ms: u64 },
-    /// The network gets worse.
+    /// Network conditions degrade.
     DegradedNetwork { conditions: NetworkConditions, duration_ms: u64 },
-    /// Disk and machine take their time.
+    /// The disk and the state machine are slow.
     Slow { node: usize, delay_ms_max: u64, duration_ms: u64 },
-    /// Only the disk does.
+    /// Only the disk is slow.
     SlowDisk { node: usize, delay_ms_max: u64, duration_ms: u64 },
-    /// The clock is wrong from now on.
+    /// The clock is skewed from now on.
     ClockSkew { node: usize, skew_ms: i64 },
-    /// Leadership of a shard is handed to a node.
+    /// Leadership of a shard is transferred to a node.
     TransferLeadership { shard: u32, to: usize },
-    /// Every replica of a node makes a snapshot.
+    /// Every replica on a node takes a snapshot.
     StateSnapshot { node: usize },
-    /// The disk is full for a while.
+    /// The disk is temporarily full.
     DiskFull { node: usize, duration_ms: u64 },
-    /// A call to the disk fails, or a write is torn.
+    /// A disk call fails, or a write is torn.
     DiskError { node: usize, after_calls: u64, torn: bool },
-    /// A write of the books is lost, lands elsewhere or is garbled.
+    /// A ledger write is lost, misdirected or corrupted.
     SilentCorruption { node: usize, after_writes: u64, mode: BadWrite },
-    /// The power goes, and some bits of the books rot, now and then of the log too.
+    /// The node loses power and some bits flip in the ledger files, occasionally also in the log.
     BitRot { node: usize, bits: u64 },
-    /// The process is killed, and started when the others' logs no longer have what it lacks.
+    /// The process is killed, and restarted after the other replicas have purged the log entries that it
+    /// needs.
     LongOutage { node: usize, down_ms: u64 },
-    /// An image is made of a node's disk.
+    /// An image of a node's disk is taken.
     DiskImage { node: usize },
-    /// A node gets back an older image of its disk, if there is one.
+    /// A node is restored from an older image of its disk, if there is one.
     RestoreDiskImage { node: usize },
-    /// The operator changes who belongs to the cluster.
+    /// The operator changes the cluster membership.
     Membership(MembershipChange),
-    /// Nothing wrong: the operator takes backups, one after another, and opens each.
+    /// Not a fault: the operator takes a series of backups and opens each one.
     Backups { count: u64 },
 }
 
-/// A change of who belongs to what.
+/// A change of cluster or shard membership.
 #[allow(missing_docs, reason = "each line above a change says what its numbers are")]
 #[derive(Clone, Copy, Debug)]
 pub enum MembershipChange {
-    /// A node is gone with its disk; an empty one takes its place under a new id.
+    /// A node is lost with its disk, and an empty node with a new id replaces it.
     Replace { node: usize },
-    /// The same, but before that it is started under its old id, on an empty disk: its peers must not take it in.
+    /// Like `Replace`, but the node is first started on an empty disk under its old id. Its peers must reject
+    /// it.
     Wipe { node: usize },
-    /// A further node joins.
+    /// An additional node joins.
     Join,
-    /// A replica of a shard moves, from whom to whom follows from what was drawn.
+    /// A shard replica moves. The random value selects the source and the target.
     Move { shard: u32, random: usize },
-    /// A further shard gets half of another one's customers.
+    /// A new shard takes over half of another shard's customers.
     Split { random: usize },
-    /// A node gets the next release.
+    /// The next release is installed on a node.
     InstallRelease { node: usize },
-    /// That release's ways are to come into force.
+    /// The behaviour of that release is activated.
     Upgrade,
 }
 
-/// A run.
+/// The parameters and faults of one run.
 #[derive(Clone, Debug)]
 pub struct RunPlan {
-    /// Nodes.
+    /// The number of nodes.
     pub nodes: u64,
-    /// Shards.
+    /// The number of shards.
     pub shards: u32,
-    /// Members of a shard that are wanted, where there are so many nodes.
+    /// The desired number of replicas per shard, if there are enough nodes.
     pub replicas: u32,
-    /// Clients.
+    /// The number of payment clients.
     pub clients: u64,
-    /// Things that each client does.
+    /// The number of operations per client.
     pub operations: u64,
-    /// Clients who lend and close days, and what each does.
+    /// The number of clients that lend and close days, and the operations of each.
     pub lenders: (u64, u64),
-    /// Clients who send payment files, and how many each sends.
+    /// The number of clients that send payment files, and the files of each.
     pub payrolls: (u64, u64),
-    /// Clients who trade in claims, and what each does.
+    /// The number of clients that trade claims, and the operations of each.
     pub traders: (u64, u64),
-    /// How often payers' roles change; where they never do, everybody may do everything.
+    /// The number of changes to payers' roles. With zero, every client is authorised for everything.
     pub grants: u64,
-    /// Entries kept behind a snapshot.
+    /// The number of log entries retained behind a snapshot.
     pub retained_entries: u64,
-    /// The node whose disk lies, if one does.
+    /// The node whose disk silently corrupts data, if any.
     pub corrupting_node: Option<u64>,
-    /// When what goes wrong, in order.
+    /// The faults and their injection times, in order.
     pub faults: Vec<(u64, PlannedFault)>,
 }
 
-/// How long things go wrong.
+/// The duration of the fault injection phase.
 const FAULT_PHASE_MS: u64 = 20_000;
 
 impl RunPlan {
-    /// The plan of a seed.
+    /// Generates the plan for a seed.
     pub fn generate(seed: u64) -> Self {
         let mut rng = Rng::new(seed, "plan");
         let nodes = [3, 3, 3, 5, 5, 7][rng.index(6)];
         let shards = [1, 1, 2, 2, 3, 4][rng.index(6)];
-        // Each run has a character: some kinds of trouble often, others never.
+        // Swarm testing: each run injects some kinds of fault often and others never.
         let kinds: Vec<u64> = (0..14).filter(|_| rng.chance(450_000)).collect();
         let count = rng.between(2, 14);
         let corrupting_node = rng.index(usize::try_from(nodes).unwrap_or(3));
@@ -161,13 +166,13 @@ impl RunPlan {
         }
     }
 
-    /// Whether a node comes back on an older image of its disk.
+    /// Returns whether a node is restored from an older disk image.
     pub fn restores_disk_image(&self) -> bool {
         self.faults.iter().any(|(_, fault)| matches!(fault, PlannedFault::RestoreDiskImage { .. }))
     }
 }
 
-/// Changes of members, and members who fall behind; in some runs none.
+/// Generates membership changes and lagging replicas. Some runs have none.
 fn membership_changes(seed: u64, nodes: u64, shards: u32, corrupting_node: Option<usize>) -> Vec<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "members");
     let count = [0, 0, 0, 1, 2, 3][rng.index(6)];
@@ -188,7 +193,7 @@ fn membership_changes(seed: u64, nodes: u64, shards: u32, corrupting_node: Optio
     (0..count).map(|_| generate()).collect()
 }
 
-/// In some runs a newer release is installed, node by node; an upgrade that is asked for too early is refused.
+/// In some runs, installs a newer release node by node. An upgrade that is requested too early is rejected.
 fn rolling_upgrade(seed: u64, nodes: u64) -> Vec<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "release");
     if !rng.chance(200_000) {
@@ -199,29 +204,30 @@ fn rolling_upgrade(seed: u64, nodes: u64) -> Vec<(u64, PlannedFault)> {
     changes.map(|change| (rng.between(500, FAULT_PHASE_MS), PlannedFault::Membership(change))).collect()
 }
 
-/// In some runs a shard is split.
+/// In some runs, splits a shard.
 fn shard_split(seed: u64) -> Option<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "growth");
     let split = PlannedFault::Membership(MembershipChange::Split { random: rng.index(1_000) });
     rng.chance(200_000).then(|| (rng.between(500, FAULT_PHASE_MS), split))
 }
 
-/// In some runs of several shards, backups are taken.
+/// In some runs with several shards, takes backups.
 fn backups(seed: u64, shards: u32) -> Option<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "backups");
     let fault = PlannedFault::Backups { count: rng.between(5, 40) };
     (shards > 1 && rng.chance(400_000)).then(|| (rng.between(100, 5_000), fault))
 }
 
-/// In some runs that know nothing but payments, grants are in force, and change.
+/// In some payment-only runs, enforces grants. Returns how often they change.
 fn grants(seed: u64) -> u64 {
     let mut rng = Rng::new(seed, "grants");
     let changes = rng.between(3, 12);
-    // Shards judge by them from this behaviour on.
+    // Shards enforce grants from this behaviour version on.
     if Release::CURRENT.behaviour >= 3 && rng.chance(700_000) { changes } else { 0 }
 }
 
-/// While roles change, one node after another does not hear of it for a while, and payers try there what they may do no more.
+/// While roles change, cuts off one node after another from the updates, so that payers can try revoked
+/// permissions there.
 fn stale_grants(seed: u64, grants: u64) -> Vec<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "old grants");
     let mut generate = || {
@@ -231,7 +237,7 @@ fn stale_grants(seed: u64, grants: u64) -> Vec<(u64, PlannedFault)> {
     (0..grants / 2).map(|_| generate()).collect()
 }
 
-/// In some runs a machine is restored from an image of any age.
+/// In some runs, restores a machine from a disk image of any age.
 fn disk_image_restore(seed: u64, nodes: u64) -> Vec<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "old disks");
     if !rng.chance(300_000) {
@@ -243,7 +249,7 @@ fn disk_image_restore(seed: u64, nodes: u64) -> Vec<(u64, PlannedFault)> {
     vec![(image, PlannedFault::DiskImage { node }), (restored, PlannedFault::RestoreDiskImage { node })]
 }
 
-/// In some runs a disk is slow for longer than anything else lasts.
+/// In some runs, slows a disk for longer than any other fault lasts.
 fn slow_disk(seed: u64, nodes: u64) -> Option<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "slow disk");
     let node = rng.index(usize::try_from(nodes).unwrap_or(3));
@@ -252,7 +258,7 @@ fn slow_disk(seed: u64, nodes: u64) -> Option<(u64, PlannedFault)> {
     rng.chance(250_000).then(|| (rng.between(500, FAULT_PHASE_MS), fault))
 }
 
-/// In some runs a disk is full until everything is put right: for longer than its log has room in reserve.
+/// In some runs, keeps a disk full until the healing phase, which outlasts the log's reserved space.
 fn full_disk(seed: u64, nodes: u64) -> Option<(u64, PlannedFault)> {
     let mut rng = Rng::new(seed, "full disk");
     let node = rng.index(usize::try_from(nodes).unwrap_or(3));

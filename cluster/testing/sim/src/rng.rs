@@ -1,4 +1,4 @@
-//! Numbers from a seed, the same on every machine (`SplitMix64`).
+//! A seeded random number generator (`SplitMix64`) that yields the same sequence on every machine.
 
 use std::time::Duration;
 
@@ -11,45 +11,46 @@ pub(crate) fn mix(state: u64) -> u64 {
     mix ^ (mix >> 31)
 }
 
-/// See the module.
+/// A deterministic random number generator. See the module documentation.
 pub struct Rng(u64);
 
 impl Rng {
-    /// One purpose, one set of dice: what one draws more does not change what another draws.
+    /// Creates an independent generator for one purpose, so that extra draws for one purpose do not affect
+    /// another.
     pub fn new(seed: u64, purpose: &str) -> Self {
         let purpose = crc32c::crc32c(purpose.as_bytes());
         Self(mix(seed ^ u64::from(purpose).rotate_left(32)))
     }
 
-    /// Any number.
+    /// Returns a random `u64`.
     pub fn next_u64(&mut self) -> u64 {
         let state = self.0;
         self.0 = self.0.wrapping_add(STEP);
         mix(state)
     }
 
-    /// From zero to before the limit.
+    /// Returns a number in `0..limit`.
     pub fn below(&mut self, limit: u64) -> u64 {
         self.next_u64() % limit.max(1)
     }
 
-    /// From the first to the second, both included.
+    /// Returns a number in `from..=to`.
     pub fn between(&mut self, from: u64, to: u64) -> u64 {
         from + self.below(to - from + 1)
     }
 
-    /// An index into something of that length.
+    /// Returns a random index into a collection of the given length.
     pub fn index(&mut self, length: usize) -> usize {
         let value = self.below(length as u64);
         usize::try_from(value).expect("an index was drawn below a length")
     }
 
-    /// So many times in a million.
+    /// Returns `true` with the given probability, in parts per million.
     pub fn chance(&mut self, probability_ppm: u64) -> bool {
         probability_ppm > 0 && self.below(1_000_000) < probability_ppm
     }
 
-    /// Milliseconds from the first to the second.
+    /// Returns a random duration of `from_ms..=to_ms` milliseconds.
     pub fn delay(&mut self, from_ms: u64, to_ms: u64) -> Duration {
         Duration::from_millis(self.between(from_ms, to_ms))
     }

@@ -1,5 +1,5 @@
-//! One run of one seed: found the simulated cluster, let clients live while things go wrong, heal everything, wait until all is
-//! quiet, and judge.
+//! Runs one seed: bootstraps the simulated cluster, runs clients while faults are injected, heals all faults,
+//! waits for quiescence and checks the oracles.
 
 mod membership;
 mod disk_images;
@@ -28,33 +28,34 @@ use std::time::Duration;
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-/// How a run ended.
+/// The result of a run.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct RunOutcome {
     /// The seed.
     pub seed: u64,
-    /// Of everything that happened.
+    /// The hash of the run's trace.
     pub hash: u64,
-    /// Virtual time.
+    /// The elapsed virtual time.
     pub virtual_ms: u64,
-    /// Transfers acknowledged.
+    /// The number of acknowledged transfers.
     pub acknowledged: u64,
-    /// Faults done, by kind.
+    /// The number of injected faults, by kind.
     pub faults: BTreeMap<String, u64>,
-    /// Rare things reached.
+    /// The coverage marks that were reached.
     pub marks: BTreeMap<String, u64>,
-    /// What an oracle said first.
+    /// The first failure that an oracle reported.
     pub failure: Option<String>,
 }
 
-/// How often the simulated cluster is looked after.
+/// The interval between supervision rounds.
 const SUPERVISION_INTERVAL: Duration = Duration::from_millis(50);
-/// After everything is healed all must be answered within this.
+/// The time within which all requests must complete after healing.
 const RECOVERY_TIMEOUT: Duration = Duration::from_mins(2);
-/// A shard that does not run so long after all nodes do refuses to: where it can be repaired, it was by then.
+/// A shard that is not running this long after all nodes started has declined to start. Any possible repair
+/// has finished by then.
 const SHARD_START_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Runs a seed on a clock of its own, on this thread.
+/// Runs a seed on this thread, with its own virtual clock.
 pub fn run(seed: u64, verbose: bool) -> RunOutcome {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     let runtime = runtime.expect("a runtime needs nothing");
@@ -88,7 +89,7 @@ pub fn run(seed: u64, verbose: bool) -> RunOutcome {
     })
 }
 
-/// A panic anywhere in the shipped code is a failure of the run.
+/// Installs a hook that records the first panic. Any panic in production code fails the run.
 pub fn install_panic_hook() -> Arc<Mutex<Option<String>>> {
     let first_panic: Arc<Mutex<Option<String>>> = Arc::default();
     let hook_state = first_panic.clone();
@@ -109,9 +110,9 @@ struct SimRun {
     clients: Vec<JoinHandle<()>>,
     digests: Digests,
     rng: Rng,
-    /// Who is to start again, and when.
+    /// The scheduled restart time of each stopped node.
     pending_restarts: BTreeMap<usize, Instant>,
-    /// What ends, and when.
+    /// The scheduled ends of active faults.
     fault_ends: Vec<(Instant, FaultEnd)>,
     terms: BTreeMap<u32, u64>,
 }
@@ -125,7 +126,7 @@ enum FaultEnd {
     LongOutage(usize),
 }
 
-/// Customers' accounts, each circle on a shard of its own.
+/// Returns customer accounts, grouped by shard.
 pub(crate) fn accounts_by_shard(sim_cluster: &SimCluster) -> Vec<Vec<AccountId>> {
     let Some(host) = sim_cluster.hosts.iter().find_map(|host| host.running.as_ref()) else {
         return Vec::new();
@@ -191,7 +192,7 @@ impl SimRun {
         }
     }
 
-    /// First: things go wrong, and nothing may be wrong.
+    /// Phase one: injects faults, during which no invariant may be violated.
     async fn inject_faults(&mut self) {
         let started = Instant::now();
         for (at, fault) in self.plan.faults.clone() {
@@ -202,7 +203,7 @@ impl SimRun {
         }
     }
 
-    /// Looks after the simulated cluster for a moment, as an operator's supervisor does.
+    /// Runs one round of supervision, as an operator's process supervisor would.
     async fn supervise(&mut self) {
         tokio::time::sleep(SUPERVISION_INTERVAL).await;
         let now = Instant::now();
@@ -230,7 +231,8 @@ impl SimRun {
         self.fault_ends = active;
         for (_, end) in expired {
             if let FaultEnd::LongOutage(lagging_node) = end {
-                // The others keep only what is behind their snapshots: he cannot go on from their logs.
+                // The other nodes retain little log behind their snapshots, so this node cannot catch up from
+                // their logs.
                 for node in (0..self.sim_cluster.hosts.len()).filter(|node| *node != lagging_node) {
                     self.trigger_snapshots(node).await;
                 }
@@ -294,7 +296,7 @@ impl SimRun {
         self.fault_ends.push((Instant::now() + Duration::from_millis(milliseconds), end));
     }
 
-    /// Second: nothing goes wrong any more, and everything must come to its end.
+    /// Phase two: heals all faults, after which all outstanding work must complete.
     async fn heal_and_settle(&mut self) {
         self.trace.log("everything is put right");
         self.sim_cluster.network.unblock_all();
@@ -311,7 +313,7 @@ impl SimRun {
             host.latency.set_delay_ms_max(0);
             host.latency.set_disk_delay_ms_max(0);
             host.clock.set_skew_ms(0);
-            // Whatever its disk did to it: the operator starts it anew.
+            // The operator restarts the node, whatever effect its disk faults had.
             if host.running.is_some() {
                 self.stop(index, false, Duration::ZERO).await;
             }
@@ -350,7 +352,7 @@ impl SimRun {
         self.digests.inspect(&self.sim_cluster).await;
     }
 
-    /// Until all clients have their answers.
+    /// Waits until all clients have received their responses.
     async fn wait_for_clients(&mut self, deadline: Instant) {
         while !self.clients.iter().all(JoinHandle::is_finished) {
             if self.trace.has_failed() {
@@ -364,7 +366,8 @@ impl SimRun {
         }
     }
 
-    /// Whether everything is as the directory wants it: products on every shelf, days closed, members where they belong.
+    /// Returns whether the cluster matches the directory's desired state: products in every catalog, days
+    /// closed and replicas in place.
     async fn is_reconciled(&self) -> bool {
         let Some(host) = self.sim_cluster.hosts.iter().find_map(|host| host.running.as_ref()) else {
             return false;
@@ -373,7 +376,7 @@ impl SimRun {
         plan.is_ok_and(|plan| plan.steps.is_empty())
     }
 
-    /// In words, a transfer that another shard has to hear of, or an entry that a replica has to.
+    /// Describes a cross-shard transfer or log entry that is still in flight, if there is one.
     async fn find_in_flight(&self) -> Option<String> {
         for host in &self.sim_cluster.hosts {
             let Some((node, _)) = &host.running else { continue };
@@ -389,7 +392,8 @@ impl SimRun {
         (!self.replicas_agree()).then(|| "the replicas differ".to_owned())
     }
 
-    /// Shards that do not run where they should. Where the disk lied, refusing to go on is right.
+    /// Counts the shards that should be running but are not. After silent corruption, declining to start is
+    /// correct.
     fn missing_shards(&self) -> usize {
         let mut missing = 0;
         let is_late = self.sim_cluster.last_start.elapsed() > SHARD_START_TIMEOUT;
@@ -408,7 +412,8 @@ impl SimRun {
         missing
     }
 
-    /// Whether each shard's members that run have applied the same, and the leader's all.
+    /// Returns whether the running replicas of each shard have applied the same entries, including all of the
+    /// leader's.
     fn replicas_agree(&self) -> bool {
         let all_up = self.sim_cluster.hosts.iter().all(|host| host.running.is_some() || host.lost.is_some());
         let mut applied: BTreeMap<u32, Vec<(u64, u64)>> = BTreeMap::new();
@@ -427,7 +432,8 @@ impl SimRun {
         all_up && applied.len() == groups && applied.values().all(is_converged)
     }
 
-    /// Third: the books, the answers and the model; then all of it again after everybody was gone.
+    /// Phase three: checks the ledger and the responses against the model, then checks again after a restart
+    /// of all nodes.
     async fn check_oracles(&mut self) {
         let history = {
             let mut history = self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);

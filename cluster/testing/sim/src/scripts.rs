@@ -1,8 +1,8 @@
-//! The golden scripts on three nodes: every command goes through the gateway, leaders are killed between lines, and the
-//! answers are those of one book.
+//! Runs the golden scripts on three nodes. Every command goes through the gateway, leaders are killed between
+//! lines, and the responses must match those of a single book.
 //!
-//! The simulated cluster's time runs, but the nodes' clocks stand where the script says, so that every answer bears the same stamp
-//! as everywhere else.
+//! Simulated time advances, but the node clocks are frozen at the script's time, so every response has the
+//! same timestamp as in the other implementations.
 
 use crate::clients::status_of;
 use crate::rng::Rng;
@@ -31,7 +31,7 @@ use tonic::{Code, Request, Response, Status};
 /// The only shard.
 const SHARD: GroupId = GroupId(1);
 
-/// Scripts that a cluster answers otherwise, and why that is right.
+/// Scripts for which a cluster legitimately responds differently, with the reason.
 const SKIPPED: &[(&str, &str)] = &[
     (
         "accounts-in-checking-order.fen",
@@ -43,17 +43,17 @@ const SKIPPED: &[(&str, &str)] = &[
     ),
 ];
 
-/// A simulated cluster as a form of the ledger.
+/// A simulated cluster as the ledger under test.
 struct Cluster {
     runtime: Runtime,
     simulated: SimCluster,
     rng: Rng,
     clock: Timestamp,
-    /// Who was killed and not started yet.
+    /// The node that was killed and not yet restarted.
     down: Option<usize>,
 }
 
-/// An answer of the gateway; nothing that a script asks is refused as a whole.
+/// A gateway response. No script request is rejected as a whole.
 type ScriptResult<T> = Result<Response<T>, Status>;
 
 impl Cluster {
@@ -75,7 +75,7 @@ impl Cluster {
         self.simulated.hosts.iter().for_each(|host| host.clock.freeze_at(clock));
     }
 
-    /// Asks one node after another until one answers.
+    /// Retries a call on random nodes until one responds.
     fn call_with_retry<T, F: Future<Output = ScriptResult<T>>>(&mut self, call: impl Fn(Gateway) -> F) -> T {
         let Self { runtime, simulated, rng, .. } = self;
         runtime.block_on(async {
@@ -94,12 +94,12 @@ impl Cluster {
         })
     }
 
-    /// Looks into the leader's books.
+    /// Reads the leader's ledger state.
     fn read_leader<T: Send + 'static>(
         &mut self,
         query: impl Fn(&mut ShardMachine) -> T + Clone + Send + 'static,
     ) -> T {
-        // The leader has applied all that was answered before it answers this.
+        // The leader applies all acknowledged writes before it responds to this lookup.
         self.lookup_accounts(&[AccountId::new(1)]);
         let Self { runtime, simulated, .. } = self;
         runtime.block_on(async {
@@ -138,7 +138,7 @@ impl Cluster {
         Reply::Loans(replies::loan_reply(&command, &reply).expect(VALID_RESPONSE))
     }
 
-    /// The commands whose answers have messages of their own.
+    /// Applies the commands that have dedicated response messages.
     fn apply_other(&mut self, command: &Command<'_>) -> Reply {
         match command {
             Command::CreateTransfersWithBalances(events) => {
@@ -346,7 +346,7 @@ fn transfers(message: &wire::Transfers) -> Vec<Option<Transfer>> {
     message.found.iter().map(transfer).collect()
 }
 
-/// Runs every script, and prints what is wrong.
+/// Runs every script and prints the failures.
 pub fn run(seed: u64) -> ExitCode {
     let scripts = golden::all().and_then(|mut all| {
         golden::loans().map(|loans| {
@@ -382,6 +382,6 @@ pub fn run(seed: u64) -> ExitCode {
         kills += trace.and_then(|trace| trace.summary().3.get(KILLED).copied()).unwrap_or(0);
     }
     println!("{} scripts on three nodes, seed {seed}: {kills} leaders killed, {failed} wrong", scripts.len());
-    // Without a killed leader it would have shown little.
+    // A run that killed no leader proves little, so it fails too.
     ExitCode::from(u8::from(failed > 0 || kills == 0))
 }

@@ -1,4 +1,5 @@
-//! The simulated cluster: nodes as the operator has them, each with its disk, its clock and its pace, on one network.
+//! The simulated cluster: nodes as an operator runs them, each with its own disk, clock and speed, on one
+//! network.
 
 use crate::log_recorder::LogRecorder;
 use crate::rng::Rng;
@@ -22,31 +23,31 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The books begin on this day, in nanoseconds since 1970: 2 March 2026.
+/// The ledger's start date, 2 March 2026, in nanoseconds since 1970.
 const FIRST_DAY: u64 = 1_772_409_600_000_000_000;
 const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
-/// The day on which the books begin.
+/// Returns the ledger's first business date.
 pub fn first_day() -> BusinessDate {
     BusinessDate::new(i32::try_from(FIRST_DAY / NANOSECONDS_PER_DAY).unwrap_or(0))
 }
 
-/// A node's idea of the time of day.
+/// A node's wall clock.
 pub struct NodeClock {
     started_at: Instant,
     skew_ms: AtomicI64,
-    /// Zero where it runs.
+    /// The frozen time, or zero if the clock is running.
     frozen_at: AtomicU64,
     rng: Mutex<Rng>,
 }
 
 impl NodeClock {
-    /// Shows this time, and no other, until it is told again.
+    /// Freezes the clock at this time until the next call.
     pub fn freeze_at(&self, nanoseconds: u64) {
         self.frozen_at.store(nanoseconds, Ordering::SeqCst);
     }
 
-    /// Ahead or behind from now on.
+    /// Sets the clock's skew, ahead or behind.
     pub fn set_skew_ms(&self, skew: i64) {
         self.skew_ms.store(skew, Ordering::SeqCst);
     }
@@ -69,7 +70,7 @@ impl ProposalClock for NodeClock {
     }
 }
 
-/// How fast a node works.
+/// The simulated job latency of a node.
 pub struct NodeLatency {
     rng: Mutex<Rng>,
     delay_ms_max: AtomicU64,
@@ -77,18 +78,18 @@ pub struct NodeLatency {
 }
 
 impl NodeLatency {
-    /// No job waits longer than this.
+    /// Sets the maximum delay of any job.
     pub fn set_delay_ms_max(&self, milliseconds: u64) {
         self.delay_ms_max.store(milliseconds, Ordering::SeqCst);
     }
 
-    /// No job that is the disk's waits longer than this.
+    /// Sets the maximum delay of disk jobs.
     pub fn set_disk_delay_ms_max(&self, milliseconds: u64) {
         self.disk_delay_ms_max.store(milliseconds, Ordering::SeqCst);
     }
 }
 
-/// Who writes the log, and who works beside everybody else, on files.
+/// The workers that do file I/O: the log writer and background jobs.
 const DISK_WORKERS: [&str; 2] = ["log-writer", "aside"];
 
 impl LatencyModel for NodeLatency {
@@ -99,73 +100,73 @@ impl LatencyModel for NodeLatency {
             return Duration::ZERO;
         }
         let mut rng = self.rng.lock().unwrap_or_else(PoisonError::into_inner);
-        // Most jobs are quick; a few take as long as it gets.
+        // Most jobs are fast; a few take up to the maximum.
         if rng.chance(100_000) { rng.delay(0, delay_max) } else { rng.delay(0, delay_max / 20) }
     }
 }
 
-/// A place where a node runs, or could.
+/// A simulated machine that can run a node.
 pub struct SimHost {
     /// The node's id.
     pub id: u64,
-    /// Its disk.
+    /// The host's disk.
     pub disk: MemoryDisk,
-    /// Its clock.
+    /// The host's clock.
     pub clock: Arc<NodeClock>,
-    /// Its pace.
+    /// The host's job latency.
     pub latency: Arc<NodeLatency>,
-    /// Its present life.
+    /// The running node and its disk session, if the node is up.
     pub running: Option<(Node, DiskSession)>,
-    /// Why it is given up: its disk holds what nobody wrote.
+    /// The reason why the node was abandoned, such as a corrupt disk.
     pub lost: Option<String>,
-    /// Whether its disk was made to lie, so that refusing to start is right.
+    /// Whether silent corruption was injected into its disk, so that declining to start is correct.
     pub disk_corrupted: bool,
-    /// What is installed.
+    /// The installed release.
     pub release: Release,
-    /// An image of its disk, and how often it had been started by then.
+    /// An image of the disk, and the node's start count when it was taken.
     pub image: Option<(MemoryDisk, u64)>,
-    /// How often it was started.
+    /// The number of times the node was started.
     pub starts: u64,
 }
 
-/// See the module.
+/// A simulated cluster of hosts on one network.
 pub struct SimCluster {
     /// The network.
     pub network: SimNetwork,
-    /// What happens.
+    /// The trace of the run.
     pub trace: Trace,
-    /// What the shards' logs said.
+    /// The record of the shards' log entries.
     pub log_record: Arc<LogRecorder>,
-    /// All places.
+    /// All hosts.
     pub hosts: Vec<SimHost>,
-    /// The highest number of a shard.
+    /// The highest shard number.
     pub shards: u32,
-    /// Members of a shard that are wanted; nought is three.
+    /// The desired number of replicas per shard. Zero means three.
     pub replicas: u32,
-    /// Whether there are more shards than there were at first, so that customers have moved.
+    /// Whether shards were added since the start, so that customers have moved.
     pub has_split: bool,
-    /// When a node was started last.
+    /// The time of the most recent node start.
     pub last_start: Instant,
-    /// Its id, in hex.
+    /// The cluster id, in hex.
     pub cluster_id: String,
-    /// Log archives, where there are two sites.
+    /// The log archives, in a two-site run.
     pub archives: SiteArchives,
-    /// Whether this site is gone for good.
+    /// Whether this site is permanently lost.
     pub is_lost: bool,
-    /// Of every node.
+    /// The limits of every node.
     pub limits: Limits,
-    /// Of every node, too.
+    /// The Raft timing of every node.
     pub timing: TimingConfig,
     seed: u64,
     started_at: Instant,
 }
 
-/// The archive that a site writes, and the one that it follows.
+/// The archive that a site writes and the one that it follows.
 #[derive(Clone, Default)]
 pub struct SiteArchives {
-    /// Its own.
+    /// The site's own archive.
     pub own: Option<MemoryDisk>,
-    /// What has come of the other site's.
+    /// The local copy of the other site's archive.
     pub followed: Option<MemoryDisk>,
 }
 
@@ -173,23 +174,23 @@ fn shared(disk: &MemoryDisk) -> Arc<dyn Disk> {
     Arc::new(disk.clone())
 }
 
-/// What clients find when they come to a node: its gateway, and the life that it answers in.
+/// A node's client endpoint: its gateway and the disk session of the running process.
 #[derive(Clone)]
 pub struct ClientEndpoint {
-    /// What they call.
+    /// The gateway that clients call.
     pub gateway: Gateway,
-    /// After its end nothing that it says is heard.
+    /// Once this session ends, the node's responses are discarded.
     pub disk_session: DiskSession,
 }
 
-/// Where a node listens for its peers.
+/// Returns a node's peer address.
 pub fn address(id: u64) -> SocketAddr {
     let port = 7_000 + u16::try_from(id).expect("a town has a few nodes");
     SocketAddr::from(([127, 0, 0, 1], port))
 }
 
 impl SimCluster {
-    /// Empty houses.
+    /// Creates the hosts without starting any node.
     pub fn build(seed: u64, nodes: u64, shards: u32, limits: Limits, trace: Trace) -> Self {
         let network = SimNetwork::new(seed, trace.clone());
         let log_record = Arc::new(LogRecorder::new(trace.clone()));
@@ -216,7 +217,7 @@ impl SimCluster {
         sim_cluster
     }
 
-    /// One more house, for a node with the next id; its index.
+    /// Adds a host for a node with the next id, and returns its index.
     pub fn add_host(&mut self) -> usize {
         let (seed, id) = (self.seed, self.hosts.len() as u64 + 1);
         let has_next_release = self.hosts.iter().any(|host| host.release == Release::NEXT);
@@ -244,7 +245,7 @@ impl SimCluster {
         self.hosts.len() - 1
     }
 
-    /// Founds the cluster through the first node.
+    /// Bootstraps the cluster through the first node.
     pub async fn bootstrap(&mut self) {
         for index in 0..self.hosts.len() {
             self.start(index).await;
@@ -270,7 +271,7 @@ impl SimCluster {
         }
     }
 
-    /// A node's configuration.
+    /// Returns a node's configuration.
     pub fn config(&self, index: usize) -> Config {
         let archive = ArchiveConfig { every_seconds: 1, ..ArchiveConfig::at(Path::new("archive")) };
         Config {
@@ -290,7 +291,7 @@ impl SimCluster {
         }
     }
 
-    /// Starts a node that does not run; it may refuse.
+    /// Starts a stopped node, which may fail to start.
     pub async fn start(&mut self, index: usize) {
         let config = self.config(index);
         let (network, trace) = (self.network.clone(), self.trace.clone());
@@ -320,7 +321,7 @@ impl SimCluster {
             Ok(node) => {
                 trace.log(&format!("node {id} runs"));
                 host.running = Some((node, disk_session));
-                // Hearing its peers may have taken seconds, in vain.
+                // Waiting for its peers may have taken seconds and timed out.
                 self.last_start = Instant::now();
             }
             Err(fault) => {
@@ -336,7 +337,7 @@ impl SimCluster {
         }
     }
 
-    /// Ends a node's life. With the power gone, its disk keeps what the dice say of everything not yet durable.
+    /// Stops a node. On power loss, its disk keeps a random subset of the writes that were not yet durable.
     pub async fn stop(&mut self, index: usize, power_loss: bool) {
         let seed = self.seed ^ self.hosts[index].starts << 8 ^ self.hosts[index].id;
         let host = &mut self.hosts[index];
@@ -348,12 +349,12 @@ impl SimCluster {
             self.network.disconnect(host.id, true);
             host.disk.kill();
         }
-        // What is left of it cleans up behind itself; it reaches neither disk nor network any more.
+        // The rest of the node shuts down in the background. It can no longer reach the disk or the network.
         tokio::spawn(node.stop());
         tokio::task::yield_now().await;
     }
 
-    /// Whom a client finds at a node, if anybody.
+    /// Returns a node's client endpoint, if the node is running.
     pub fn endpoint(&self, index: usize) -> Option<ClientEndpoint> {
         let (node, disk_session) = self.hosts[index].running.as_ref()?;
         Some(ClientEndpoint { gateway: node.gateway().clone(), disk_session: disk_session.clone() })

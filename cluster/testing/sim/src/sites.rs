@@ -1,9 +1,12 @@
-//! Two sites: a standby follows the first one's log archive while both have troubles of their own, and takes over when the first one is lost.
+//! Two-site simulation: a standby follows the primary's log archive while faults hit both, and takes over
+//! when the primary is lost.
 //!
-//! The archive is copied over a line that breaks: files come late, in any order, and never twice the same way. Then the first site loses its power
-//! for good. **The promise:** what was answered before the moment up to which the standby said that it had everything is there, no payment is half
-//! there, and customers are served again within a minute. Where nothing was wrong for a while, that moment is five seconds ago at most. The first site
-//! comes back, in some seeds on older copies of its disks, serves nobody, and lists what was lost with it.
+//! The archive is copied over an unreliable link: files arrive late and in a different order each time. The
+//! primary then loses power permanently. **Guarantees:** every write acknowledged before the recovery point
+//! that the standby reported is present, no payment is partly applied, and customers are served again within
+//! a minute. After a period without faults, the recovery point is at most five seconds old. The primary then
+//! comes back, in some seeds on stale copies of its disks, serves no clients, and lists what was lost with
+//! it.
 
 mod checks;
 
@@ -27,15 +30,16 @@ use tokio::time::Instant;
 use tonic::Request;
 
 const SUPERVISION_INTERVAL: Duration = Duration::from_millis(50);
-/// The longest that customers may wait when a site is lost.
+/// The maximum time that customers may wait after a site is lost.
 const FAILOVER_TIMEOUT: Duration = Duration::from_mins(1);
-/// What a site that is lost may cost where nothing else was wrong.
+/// The maximum data loss window when a site is lost without other faults.
 const DATA_LOSS_MS_MAX: u64 = 5_000;
-/// Nothing is wrong for so long before that is asked for.
+/// The fault-free period required before that limit is checked.
 const QUIET_PERIOD: Duration = Duration::from_secs(15);
-/// Clocks differ by a millisecond, and answers take none.
+/// The timing tolerance: clocks differ by a millisecond, and responses are instantaneous.
 const CLOCK_TOLERANCE_MS: u64 = 10;
-/// Two sites of some groups each have little to say in a quiet minute: slower than elsewhere, so that many seeds can be run.
+/// Slower timing than in other simulations, so that two sites with several groups each generate little idle
+/// traffic and many seeds can run.
 const TIMING: TimingConfig = TimingConfig { heartbeat_ms: 100, election_ms_min: 300, election_ms_max: 600 };
 const NODES: usize = 3;
 const STANDBY_SITE: &str = "north";
@@ -44,27 +48,27 @@ struct TwoSiteRun {
     seed: u64,
     rng: Rng,
     trace: Trace,
-    /// The first site, and the second one once it is there.
+    /// The primary site, followed by the standby once it exists.
     sites: Vec<SimCluster>,
     client_context: ClientContext,
-    /// The first site's archive, and what has come of it to the second one.
+    /// The primary's archive, and the standby's copy of it.
     archive: MemoryDisk,
     copy: MemoryDisk,
-    /// The line is broken until then.
+    /// The time until which the link is down.
     link_down_until: Instant,
-    /// Files get lost on it now and then, and come with the next copy.
+    /// Whether the link occasionally drops files, which then arrive with the next copy.
     loses_files: bool,
-    /// Which nodes are to start again, and when.
+    /// The scheduled node restarts.
     pending_restarts: Vec<(Instant, usize, usize)>,
-    /// When the weather is fair again.
+    /// The time at which network conditions return to normal.
     network_heals_at: Option<Instant>,
-    /// What was answered by then is not lost, by the standby's own words.
+    /// The recovery point that the standby reported: writes acknowledged by then are not lost.
     recovery_point_ms: u64,
-    /// The last of them.
+    /// The standby's most recently reported lag.
     lag_ms: u64,
 }
 
-/// All files below a folder, in order.
+/// Collects all files under a directory, in order.
 fn collect_files(disk: &MemoryDisk, directory: &Path, paths: &mut Vec<PathBuf>) {
     for name in disk.list(directory).unwrap_or_default() {
         let path = directory.join(name);
@@ -85,7 +89,7 @@ fn copy_file(from: &MemoryDisk, path: &Path, to: &MemoryDisk) {
     log_archive::put(to, path, &bytes, 1).expect("the copy's disk has no faults");
 }
 
-/// A real folder becomes a disk in memory.
+/// Loads a real directory into an in-memory disk.
 fn load(from: &Path, into: &MemoryDisk, directory: &Path) -> io::Result<()> {
     let mut entries = std::fs::read_dir(from.join(directory))?.collect::<io::Result<Vec<_>>>()?;
     entries.sort_by_key(std::fs::DirEntry::file_name);
@@ -139,7 +143,7 @@ impl TwoSiteRun {
         }
     }
 
-    /// A backup, and a standby that begins with it.
+    /// Takes a backup and starts a standby from it.
     async fn start_standby(&mut self) -> Result<(), String> {
         let directory = std::env::temp_dir().join(format!("fen-sim-{}-{}", std::process::id(), self.seed));
         let result = self.start_standby_in(&directory).await;
@@ -177,7 +181,7 @@ impl TwoSiteRun {
             .map_err(|fault| fault.to_string())?;
         let primary_uptime_ms = i64::try_from(self.now_ms()).unwrap_or(0);
         for (index, config) in configs.iter().enumerate() {
-            // Its clock began later.
+            // The standby's clock started later.
             standby_site.hosts[index].clock.set_skew_ms(primary_uptime_ms);
             load(&config.data, &standby_site.hosts[index].disk, Path::new(""))
                 .map_err(|error| error.to_string())?;
@@ -192,7 +196,7 @@ impl TwoSiteRun {
         self.trace.elapsed_ms()
     }
 
-    /// Copies what has come, in any order, as far as the line goes.
+    /// Copies new archive files in random order, as far as the link allows.
     fn copy_archive(&mut self) {
         if Instant::now() < self.link_down_until {
             return;
@@ -211,7 +215,7 @@ impl TwoSiteRun {
         }
     }
 
-    /// What a standby's node says: how far it is behind, and whether it has taken over.
+    /// Returns the status of a standby node, including its lag and whether it has taken over.
     fn standby_status(&self) -> Option<wire::StatusReply> {
         let standby_site = self.sites.get(1)?;
         standby_site.hosts.iter().find_map(|host| Some(host.running.as_ref()?.0.context().status()))
@@ -225,7 +229,7 @@ impl TwoSiteRun {
             .any(|standby| !standby.data_loss.is_empty())
     }
 
-    /// A moment in which supervisors and the line do their work.
+    /// Runs one round of process supervision and archive copying.
     async fn supervise(&mut self) {
         tokio::time::sleep(SUPERVISION_INTERVAL).await;
         self.copy_archive();
@@ -265,7 +269,7 @@ impl TwoSiteRun {
         }
     }
 
-    /// Customers go to the first site, as long as it is there.
+    /// Points clients to the primary site for as long as it exists.
     fn update_client_endpoints(&self) {
         let mut endpoints = self.client_context.endpoints.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(serving) = self.sites.iter().find(|site| !site.is_lost) {
@@ -279,7 +283,7 @@ impl TwoSiteRun {
         self.pending_restarts.push((Instant::now() + Duration::from_millis(down_ms), site, index));
     }
 
-    /// Lets one thing go wrong.
+    /// Injects one fault.
     async fn inject_fault(&mut self) {
         let (site, index) = (self.rng.index(self.sites.len()), self.rng.index(NODES));
         let duration_ms = self.rng.between(100, 5_000);
@@ -317,7 +321,8 @@ impl TwoSiteRun {
         }
     }
 
-    /// A machine of the standby is restored from its image. Its peers know better, or it lacks nothing.
+    /// Restores a standby machine from its disk image. Either its peers reject it, or the image is missing
+    /// nothing.
     async fn restore_image(&mut self) {
         let index = self.rng.index(NODES);
         let Some((image, _)) = self.sites[1].hosts[index].image.take() else { return };
@@ -336,7 +341,7 @@ impl TwoSiteRun {
         }
     }
 
-    /// The first site is gone: two of the second one's three nodes are enough.
+    /// Loses the primary site and fails over. Two of the standby's three nodes are sufficient.
     async fn fail_over(&mut self) -> Result<wire::TakeoverStatus, String> {
         self.trace.fault("SiteLost", &format!("promised until {} ms", self.recovery_point_ms));
         let lost_at = Instant::now();
@@ -427,7 +432,7 @@ async fn run_scenario(seed: u64, trace: &Trace) -> Result<u64, String> {
     Ok(history.transfers.iter().filter(|order| order.response.is_some()).count() as u64)
 }
 
-/// Runs a seed on a clock of its own, on this thread.
+/// Runs a seed on this thread, with its own virtual clock.
 pub fn run(seed: u64, verbose: bool) -> RunOutcome {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     let runtime = runtime.expect("a runtime needs nothing");

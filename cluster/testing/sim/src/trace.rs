@@ -1,11 +1,12 @@
-//! What happened in one run: a line for each event of note, a hash of everything, faults and coverage by name.
+//! The trace of one run: a line per notable event, a hash of all events, and named fault and coverage
+//! counters.
 
 use crate::rng::mix;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::time::Instant;
 
-/// See the module. Clones are the same story.
+/// The trace of one run. Clones share the same state.
 #[derive(Clone)]
 pub struct Trace {
     started: Instant,
@@ -22,7 +23,7 @@ struct TraceState {
 }
 
 impl Trace {
-    /// Begins now; aloud, every line is printed as it happens.
+    /// Starts a trace now. If `verbose` is set, each line is printed as it is recorded.
     pub fn start(verbose: bool) -> Self {
         Self { started: Instant::now(), lock_state: Arc::default(), verbose }
     }
@@ -31,19 +32,19 @@ impl Trace {
         self.lock_state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Virtual milliseconds since the beginning.
+    /// Returns the virtual milliseconds since the start.
     pub fn elapsed_ms(&self) -> u64 {
         u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// Part of the hash, not worth a line.
+    /// Mixes a value into the hash without logging a line.
     pub fn mix(&self, number: u64) {
         let now = self.elapsed_ms();
         let mut lock_state = self.lock_state();
         lock_state.hash = mix(lock_state.hash ^ mix(number ^ now.rotate_left(40)));
     }
 
-    /// A line.
+    /// Logs a line.
     pub fn log(&self, message: &str) {
         self.mix(u64::from(crc32c::crc32c(message.as_bytes())));
         if self.verbose {
@@ -51,29 +52,29 @@ impl Trace {
         }
     }
 
-    /// A fault was done.
+    /// Records an injected fault.
     pub fn fault(&self, kind: &str, message: &str) {
         *self.lock_state().faults.entry(kind.to_owned()).or_default() += 1;
         self.log(&format!("FAULT {kind}: {message}"));
     }
 
-    /// Something rare was reached.
+    /// Records that a rare condition was covered.
     pub fn cover(&self, name: &str) {
         *self.lock_state().coverage.entry(name.to_owned()).or_default() += 1;
     }
 
-    /// An oracle speaks.
+    /// Records an oracle failure.
     pub fn fail(&self, message: &str) {
         self.log(&format!("WRONG {message}"));
         self.lock_state().failures.push(message.to_owned());
     }
 
-    /// Whether an oracle has spoken.
+    /// Returns whether any oracle has failed.
     pub fn has_failed(&self) -> bool {
         !self.lock_state().failures.is_empty()
     }
 
-    /// The first failure, the hash, faults and marks.
+    /// Returns the first failure, the hash, and the fault and coverage counters.
     pub fn summary(&self) -> (Option<String>, u64, BTreeMap<String, u64>, BTreeMap<String, u64>) {
         let lock_state = self.lock_state();
         (lock_state.failures.first().cloned(), lock_state.hash, lock_state.faults.clone(), lock_state.coverage.clone())

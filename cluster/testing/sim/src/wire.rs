@@ -1,10 +1,9 @@
-//! The network of a simulated simulated cluster: streams of bytes in order, as TCP gives them, that take their time, stand still
-//! and break.
+//! The network of a simulated cluster: ordered byte streams, like TCP, that have latency, stall and break.
 //!
-//! Within a connection nothing is reordered or doubled, as TCP promises; across connections everything may overtake.
-//! A blocked direction holds what is under way until it is opened (TCP sends again) or the connection is reset. A
-//! node that loses its power says nothing to anybody; its peers' connections are reset once it is back. A garbled
-//! byte arrives garbled: finding it is the frames' business.
+//! As with TCP, nothing is reordered or duplicated within a connection; there is no ordering across
+//! connections. A blocked direction holds in-flight data until it is unblocked (TCP retransmits) or the
+//! connection is reset. A node that loses power notifies no peer; its peers' connections are reset when it
+//! restarts. Corrupted bytes are delivered as they are: the framing layer must detect them.
 
 use crate::rng::Rng;
 use crate::trace::Trace;
@@ -22,30 +21,30 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::mpsc;
 use tokio::time::{Instant, Sleep};
 
-/// Bytes under way in one direction before the writer waits.
+/// Bytes in flight in one direction before the writer blocks.
 const WINDOW_BYTES: usize = 1 << 20;
-/// How often a connection is tried again while its way is blocked.
+/// Interval between connection attempts while the route is blocked.
 const REDIAL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How the network is at the moment.
+/// The current network conditions.
 #[derive(Clone, Copy, Debug)]
 pub struct NetworkConditions {
-    /// The shortest way.
+    /// Minimum one-way latency.
     pub delay_ms_min: u64,
-    /// The longest.
+    /// Maximum one-way latency.
     pub delay_ms_max: u64,
-    /// Pieces in a million after which the connection breaks.
+    /// Chunks per million that break the connection.
     pub resets_ppm: u64,
-    /// Pieces in a million with a wrong bit.
+    /// Chunks per million that have a flipped bit.
     pub corruptions_ppm: u64,
 }
 
 impl NetworkConditions {
-    /// A quiet day.
+    /// Low latency and no faults.
     pub const HEALTHY: Self = Self { delay_ms_min: 0, delay_ms_max: 2, resets_ppm: 0, corruptions_ppm: 0 };
 }
 
-/// See the module. Clones are the same network.
+/// The simulated network. Clones share the same state.
 #[derive(Clone)]
 pub struct SimNetwork {
     state: Arc<Mutex<NetworkState>>,
@@ -56,21 +55,21 @@ struct NetworkState {
     rng: Rng,
     conditions: NetworkConditions,
     listeners: BTreeMap<SocketAddr, (u64, mpsc::UnboundedSender<BoxedStream>)>,
-    /// How often each way is blocked.
+    /// The number of active blocks on each directed route.
     blocked: BTreeMap<(u64, u64), u64>,
     connections: Vec<Weak<Mutex<Connection>>>,
 }
 
-/// Both directions between the ends 0 and 1.
+/// Both directions between endpoints 0 and 1.
 struct Connection {
     nodes: [u64; 2],
     directions: [PipeDirection; 2],
-    /// Ends that are gone without a word.
+    /// Endpoints that have vanished without notifying the peer.
     vanished: [bool; 2],
     reset: bool,
 }
 
-/// What end `i` wrote and the other has not read.
+/// Data that endpoint `i` has written and the other has not yet read.
 #[derive(Default)]
 struct PipeDirection {
     chunks: VecDeque<(Instant, Bytes)>,
@@ -94,7 +93,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl SimNetwork {
-    /// Nobody is on it yet.
+    /// Creates a network with no nodes.
     pub fn new(seed: u64, trace: Trace) -> Self {
         let state = NetworkState {
             rng: Rng::new(seed, "network"),
@@ -106,17 +105,17 @@ impl SimNetwork {
         Self { state: Arc::new(Mutex::new(state)), trace }
     }
 
-    /// One node's way onto it.
+    /// Returns one node's interface to the network.
     pub fn wire(&self, node: u64) -> Arc<dyn Transport> {
         Arc::new(NodeWire { network: self.clone(), node })
     }
 
-    /// The weather changes.
+    /// Changes the network conditions.
     pub fn set_conditions(&self, conditions: NetworkConditions) {
         lock(&self.state).conditions = conditions;
     }
 
-    /// Nothing gets from one node to the other any more, for each of the ways.
+    /// Blocks each of the given directed routes.
     pub fn block(&self, routes: &[(u64, u64)]) {
         let mut state = lock(&self.state);
         for route in routes {
@@ -124,7 +123,7 @@ impl SimNetwork {
         }
     }
 
-    /// Ends one [block](Self::block); what another one blocks stays so.
+    /// Removes one [block](Self::block) from each route. Overlapping blocks stay in effect.
     pub fn unblock(&self, routes: &[(u64, u64)]) {
         let mut state = lock(&self.state);
         for route in routes {
@@ -135,7 +134,7 @@ impl SimNetwork {
         self.wake();
     }
 
-    /// Everything gets everywhere again.
+    /// Removes all blocks.
     pub fn unblock_all(&self) {
         lock(&self.state).blocked.clear();
         self.wake();
@@ -153,8 +152,8 @@ impl SimNetwork {
         state.connections.iter().filter_map(Weak::upgrade).collect()
     }
 
-    /// A node is gone: its own end of everything is dead at once. The others hear of it now, or, where it lost its
-    /// power, when it is back.
+    /// Disconnects a node: its own endpoints fail immediately. Peers see a reset now or, after a power loss,
+    /// when the node restarts.
     pub fn disconnect(&self, node: u64, sends_reset: bool) {
         lock(&self.state).listeners.retain(|_, (owner, _)| *owner != node);
         for connection in self.connections() {
@@ -169,7 +168,7 @@ impl SimNetwork {
         }
     }
 
-    /// A node is back: connections to its former start are broken off.
+    /// Handles a node's restart by resetting the connections to its previous incarnation.
     pub fn on_restart(&self, node: u64) {
         for connection in self.connections() {
             let mut connection = lock(&connection);
@@ -205,7 +204,7 @@ impl SimNetwork {
         Ok(Box::new(end(0)))
     }
 
-    /// One piece sets out: when it arrives, and what is left of it.
+    /// Sends one chunk. Returns its delay and the bytes that will arrive.
     fn send(&self, from: u64, to: u64, chunk: &[u8]) -> Option<(Duration, Bytes)> {
         self.trace
             .mix(from << 56 | to << 48 | (chunk.len() as u64) << 32 | u64::from(crc32c::crc32c(chunk)));
@@ -276,7 +275,7 @@ impl Acceptor for NodeListener {
     }
 }
 
-/// One end of a connection.
+/// One endpoint of a connection.
 struct PipeEnd {
     network: SimNetwork,
     connection: Arc<Mutex<Connection>>,
@@ -383,7 +382,7 @@ impl Drop for PipeEnd {
     fn drop(&mut self) {
         close(&self.connection, self.side);
         let mut connection = lock(&self.connection);
-        // A writer is told that its peer is gone, unless that one vanished silently.
+        // The writer sees a reset when its peer is gone, unless the peer vanished silently.
         if !connection.vanished[self.side] {
             let unread = !connection.directions[1 - self.side].chunks.is_empty();
             connection.reset |= unread;

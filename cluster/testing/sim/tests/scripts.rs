@@ -1,4 +1,4 @@
-//! What simulated nodes do with scripts of their own.
+//! Runs the simulator's scripted modes.
 
 use std::process::Command;
 
@@ -8,7 +8,8 @@ fn simulate(arguments: &[&str]) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 }
 
-/// The golden scripts say the same on three simulated nodes whose leaders are killed between lines.
+/// The golden scripts produce the same output on three simulated nodes whose leaders are killed between
+/// lines.
 #[test]
 fn golden_scripts_pass_while_leaders_are_killed() {
     simulate(&["--scripts"]);
@@ -21,7 +22,7 @@ fn panicking_command_does_not_stop_other_commands() {
     }
 }
 
-/// Two sites: what the second one had promised is there once the first one is lost.
+/// With two sites, everything that the second site guaranteed survives the loss of the first.
 #[test]
 fn standby_failover_keeps_all_guaranteed_data() {
     simulate(&["--sites", "5"]);

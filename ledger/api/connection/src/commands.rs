@@ -1,4 +1,4 @@
-//! The commands that tools send most, each answered in its own kind.
+//! Typed wrappers for the commands that tools send most often.
 
 use crate::{ConnectionError, Connection, response_mismatch};
 use fen_book::loan::command::{LoanCommand, LoanReply};
@@ -6,10 +6,10 @@ use fen_book::{Account, CreateAccountStatus, CreateTransferStatus, Outcome, Repl
 use fen_ledger::Body;
 
 impl dyn Connection + '_ {
-    /// Opens accounts; one outcome for each event, in order.
+    /// Creates accounts. Returns one outcome per event, in order.
     ///
     /// # Errors
-    /// As [`Connection::execute`].
+    /// See [`Connection::execute`].
     pub fn create_accounts(
         &self,
         events: &[Account],
@@ -20,10 +20,10 @@ impl dyn Connection + '_ {
         Ok(outcomes)
     }
 
-    /// Posts transfers; one outcome for each event, in order.
+    /// Posts transfers. Returns one outcome per event, in order.
     ///
     /// # Errors
-    /// As [`Connection::execute`].
+    /// See [`Connection::execute`].
     pub fn create_transfers(
         &self,
         events: &[Transfer],
@@ -34,10 +34,10 @@ impl dyn Connection + '_ {
         Ok(outcomes)
     }
 
-    /// Puts a product in force, takes loan events, or goes a chunk of the way to the end of a day.
+    /// Executes a loan command: activates a product, applies loan events, or runs one chunk of day-end.
     ///
     /// # Errors
-    /// As [`Connection::execute`].
+    /// See [`Connection::execute`].
     pub fn execute_loan_command(&self, command: &LoanCommand) -> Result<LoanReply, ConnectionError> {
         if let Some(status) = command.refusal() {
             return Ok(LoanReply::Product(Outcome { timestamp: Timestamp::ZERO, status }));

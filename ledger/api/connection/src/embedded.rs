@@ -1,4 +1,4 @@
-//! The books of a ledger in this process.
+//! The `Connection` implementation for an embedded ledger.
 
 use crate::{Answer, ConnectionError, Connection, ExportResponse, LoanEventAmounts, PendingReply, Query};
 use fen_book::RecordNumber;
@@ -105,7 +105,7 @@ fn statement(
     }))
 }
 
-/// What is left of the stamps behind a cursor, which is a stamp here.
+/// Narrows a timestamp range to the part after a cursor. For an embedded ledger the cursor is a timestamp.
 fn range_after_cursor(booked: &Bounds<Timestamp>, direction: Direction, after: Option<&str>) -> ConnectionResult<Bounds<Timestamp>> {
     let Some(after) = after else { return Ok(booked.clone()) };
     let timestamp: u64 = after.parse().map_err(|_| {
@@ -114,7 +114,7 @@ fn range_after_cursor(booked: &Bounds<Timestamp>, direction: Direction, after: O
     Ok(booked.behind(Timestamp::new(timestamp), direction))
 }
 
-/// Where the page behind a full one begins.
+/// Returns the cursor of the next page, if this page is full.
 fn next_page<T>(limit: u32, items: &[T], timestamp: impl Fn(&T) -> Timestamp) -> Option<String> {
     let is_full = items.len() >= usize::try_from(limit).unwrap_or(usize::MAX);
     items.last().filter(|_| is_full).map(|last| timestamp(last).to_string())
@@ -146,7 +146,8 @@ fn find_accounts(
     Ok((accounts, next))
 }
 
-/// A cursor is the next record's number, and the number below which the first page found all there was.
+/// Reads one page of an export. The cursor holds the next record number and the exclusive upper bound set by
+/// the first page.
 fn export_page(ledger: &Ledger, request: &ExportRequest, after: Option<&str>) -> ConnectionResult<ExportResponse> {
     let parse_cursor = |text: &str| {
         let (from, below) = text.split_once('-')?;

@@ -1,10 +1,12 @@
-//! One interface to a bank's books, wherever they are kept: [`Connection::execute`] changes them, [`Connection::read`] asks them.
+//! A single interface to a ledger, local or remote: [`Connection::execute`] runs commands and
+//! [`Connection::read`] runs queries.
 //!
-//! An embedded [`Ledger`](fen_ledger::Ledger) has it, and so has a cluster over the network (`fen_api::Network`). Tools know
-//! nothing else, so that each works alike on both.
+//! It is implemented by an embedded [`Ledger`](fen_ledger::Ledger) and by the network client for a cluster
+//! (`fen_api::Network`). Tools use only this interface, so they behave the same on both.
 //!
-//! **A new question** costs a line in `query.rs`, the function that answers it, and a way to show it. It is a crate of its own
-//! because loans are told as `fen exec` tells them, and that JSON stands above `fen-ledger`.
+//! **A new query** needs a line in `query.rs`, a function that evaluates it, and a way to display the result.
+//! This is a separate crate because loans are returned in the JSON format of `fen exec`, which is layered
+//! above `fen-ledger`.
 
 mod commands;
 mod embedded;
@@ -24,91 +26,95 @@ use std::sync::Arc;
 use std::time::Instant;
 use thiserror::Error;
 
-/// See the module.
+/// A connection to an embedded ledger or a cluster. See the crate documentation.
 pub trait Connection: Send + Sync {
-    /// Hands over a command, and does not wait for its reply.
+    /// Submits a command without waiting for the reply.
     ///
     /// # Errors
-    /// Where it cannot be handed over.
+    /// Returns an error if the command cannot be submitted.
     fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError>;
 
-    /// Carries out a command. A refusal is part of the reply.
+    /// Executes a command. Rejections are reported in the reply.
     ///
     /// # Errors
-    /// Where the books cannot be reached, or have stopped: sent again under the same ids, what was done answers `exists`.
+    /// Returns an error if the ledger is unreachable or has stopped. Retry with the same ids: events that
+    /// were already applied return `exists`.
     fn execute(&self, command: Body) -> Result<Reply, ConnectionError> {
         self.submit(command)?.wait()
     }
 
-    /// Answers a question, in the kind that belongs to it: the typed calls of `dyn Books`, such as
-    /// `books.accounts(ids)`, say which.
+    /// Runs a query and returns the matching response variant. The typed methods of `dyn Connection`, such as
+    /// `accounts(ids)`, show the response type of each query.
     ///
     /// # Errors
-    /// As [`Connection::execute`], or where the question itself is refused.
+    /// Fails like [`Connection::execute`], and also if the query is rejected.
     fn read(&self, query: Query) -> Result<Answer, ConnectionError>;
 
-    /// Carries out or answers a line of `fen exec`.
+    /// Executes one line of `fen exec` input and returns the response line.
     ///
     /// # Errors
-    /// As [`Connection::execute`], or where the line is no command.
+    /// Fails like [`Connection::execute`], and also if the line is not a valid command.
     fn execute_line(&self, line: &str) -> Result<String, ConnectionError>;
 
-    /// The same, for a line that was read already: `order` is what it holds.
+    /// Executes a line that has already been parsed. The second argument is the parsed command.
     ///
     /// # Errors
-    /// As [`Connection::execute_line`].
+    /// See [`Connection::execute_line`].
     fn execute_parsed(&self, line: &str, _command: ExecCommand) -> Result<String, ConnectionError> {
         self.execute_line(line)
     }
 
-    /// How many shards take commands side by side; `None` where the books are in this process.
+    /// Returns the number of shards that process commands in parallel, or `None` for an embedded ledger.
     fn shards(&self) -> Option<usize>;
 
-    /// How many commands the books have had from anybody, where that is known: long work steps back while others come.
+    /// Returns the number of commands received from all clients, if known. Long-running jobs use it to yield
+    /// to other traffic.
     fn commands(&self) -> u64 {
         0
     }
 
-    /// The nodes that keep what payers wrote; `None` where the books are in this process, and it lies beside them.
+    /// Returns the nodes that store payers' remittance texts, or `None` for an embedded ledger, which stores
+    /// them alongside its data.
     fn text_nodes(&self) -> Option<Arc<dyn TextNodes>> {
         None
     }
 }
 
-/// Why books gave no answer.
+/// The reason why a command or query failed.
 #[derive(Clone, Debug, Error)]
 pub enum ConnectionError {
-    /// The question or command itself is refused; asked again, it is refused again.
+    /// The query or command was rejected. A retry will be rejected too.
     #[error("{0}")]
     Rejected(String),
-    /// The text of a cursor that is none of this question.
+    /// The cursor is not valid for this query.
     #[error("{0}")]
     Cursor(String),
-    /// An address, a certificate or another setting that cannot be used.
+    /// An address, certificate or other setting is invalid.
     #[error("{0}")]
     Config(String),
-    /// Nobody answers, or what came cannot be read. Ask again under the same ids.
+    /// There was no response, or it was malformed. Retry with the same ids.
     #[error("{0}")]
     Unreachable(String),
-    /// A fault of the ledger in this process.
+    /// An error from the embedded ledger.
     #[error(transparent)]
     Ledger(#[from] LedgerError),
 }
 
-/// A reply that is on its way.
+/// A handle to the reply to an in-flight command.
 pub enum PendingReply {
-    /// From a ledger in this process.
+    /// A reply from an embedded ledger.
     Ledger(Ticket),
-    /// From elsewhere.
+    /// A reply from a remote ledger.
     Remote(Box<dyn RemoteReply>),
 }
 
-/// What a reply from elsewhere is waited for with.
+/// A handle for waiting on a remote reply.
 pub trait RemoteReply: Send {
-    /// The reply, if it comes until `deadline`, or however late it comes. It comes once.
+    /// Waits for the reply until `deadline`, or indefinitely if there is none. The reply is delivered only
+    /// once.
     ///
     /// # Errors
-    /// As [`Connection::execute`].
+    /// See [`Connection::execute`].
     fn wait_until(&self, deadline: Option<Instant>) -> Result<Option<Reply>, ConnectionError>;
 }
 
@@ -116,7 +122,7 @@ impl PendingReply {
     /// Waits for the reply.
     ///
     /// # Errors
-    /// As [`Connection::execute`].
+    /// See [`Connection::execute`].
     pub fn wait(self) -> Result<Reply, ConnectionError> {
         match self {
             Self::Ledger(ticket) => Ok(ticket.wait()?),
@@ -124,10 +130,11 @@ impl PendingReply {
         }
     }
 
-    /// The reply, if it comes until `deadline`. It comes once: do not ask again after it.
+    /// Waits for the reply until `deadline`. The reply is delivered only once, so do not call this again
+    /// after receiving it.
     ///
     /// # Errors
-    /// As [`Connection::execute`].
+    /// See [`Connection::execute`].
     pub fn wait_until(&self, deadline: Instant) -> Result<Option<Reply>, ConnectionError> {
         match self {
             Self::Ledger(ticket) => Ok(ticket.wait_until(deadline)?),
@@ -140,7 +147,7 @@ fn reply_lost() -> ConnectionError {
     ConnectionError::Unreachable("an answer was lost inside this process".to_owned())
 }
 
-/// An answer or reply of another kind than the question.
+/// Returns the error for a response whose type does not match the request.
 fn response_mismatch() -> ConnectionError {
     ConnectionError::Unreachable("the books answered something else than they were asked".to_owned())
 }

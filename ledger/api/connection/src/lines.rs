@@ -1,4 +1,4 @@
-//! A line of `fen exec`, carried out or answered by a ledger in this process.
+//! Executes lines of `fen exec` input on an embedded ledger.
 
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::deposit::product::DepositProduct;
@@ -12,10 +12,10 @@ use fen_json::reply::reply;
 use fen_ledger::past::Past as _;
 use fen_ledger::{Body, LedgerError, Ledger};
 
-/// The ledger's reply, as a line.
+/// Executes a command and returns the ledger's reply as a line.
 ///
 /// # Errors
-/// Any [`Fault`]: nothing of the line was done.
+/// Returns any [`LedgerError`] from the ledger. In that case no part of the line was applied.
 pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, LedgerError> {
     let op = command.op();
     match command {
@@ -54,7 +54,7 @@ pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, 
     }
 }
 
-/// The reply to a command that changes the books.
+/// Submits a write command and formats its reply.
 fn execute_write(ledger: &Ledger, op: &str, body: Body) -> Result<String, LedgerError> {
     Ok(match ledger.submit(body)?.wait()? {
         Reply::Accounts(outcomes) => reply(op, &outcomes),
@@ -71,7 +71,7 @@ fn execute_write(ledger: &Ledger, op: &str, body: Body) -> Result<String, Ledger
     })
 }
 
-/// Products in the versions in force; `None` for an unknown one.
+/// Returns the current version of each product, or `None` for an unknown id.
 fn lookup_products(ledger: &Ledger, ids: Vec<ProductId>) -> Result<Vec<Option<ProductResponse>>, LedgerError> {
     ledger.look(move |book| {
         let loans = book.loans();
@@ -83,7 +83,7 @@ fn lookup_products(ledger: &Ledger, ids: Vec<ProductId>) -> Result<Vec<Option<Pr
     })
 }
 
-/// Products, each a command of its own.
+/// Registers loan products, one command per product.
 fn put_products(ledger: &Ledger, op: &str, products: Vec<Product>) -> Result<String, LedgerError> {
     let mut outcomes = Vec::with_capacity(products.len());
     for product in products {
@@ -94,7 +94,7 @@ fn put_products(ledger: &Ledger, op: &str, products: Vec<Product>) -> Result<Str
     Ok(reply(op, &outcomes))
 }
 
-/// Deposit products, each a command of its own.
+/// Registers deposit products, one command per product.
 fn put_deposit_products(ledger: &Ledger, op: &str, products: Vec<DepositProduct>) -> Result<String, LedgerError> {
     let mut outcomes = Vec::with_capacity(products.len());
     for product in products {
@@ -108,7 +108,7 @@ fn put_deposit_products(ledger: &Ledger, op: &str, products: Vec<DepositProduct>
     Ok(reply(op, &outcomes))
 }
 
-/// Loan events, in as many commands as they need: each stands for itself.
+/// Applies loan events, split into as many commands as needed. The events are independent of each other.
 fn loan_events(ledger: &Ledger, op: &str, events: Vec<LoanEvent>) -> Result<String, LedgerError> {
     let mut outcomes = Vec::with_capacity(events.len());
     let mut events = events.into_iter();
@@ -121,7 +121,7 @@ fn loan_events(ledger: &Ledger, op: &str, events: Vec<LoanEvent>) -> Result<Stri
     Ok(reply(op, &outcomes))
 }
 
-/// The end of a day, chunk after chunk until it is closed or refused.
+/// Runs day-end in chunks until the day is closed or the command is rejected.
 fn day_end(ledger: &Ledger, op: &str, through: BusinessDate) -> Result<String, LedgerError> {
     let mut loans = 0_u32;
     loop {

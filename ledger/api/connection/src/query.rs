@@ -1,4 +1,4 @@
-//! Every question that books answer, with the answer that belongs to it.
+//! All ledger queries and their response types.
 
 use crate::{ConnectionError, Connection, response_mismatch};
 use fen_book::batches::{BatchEntry, Instructions, Which};
@@ -12,10 +12,10 @@ use fen_ledger::{
     TransferSearch, TurnoverQuery, Turnovers,
 };
 
-/// Each line is a question, its typed call, what is asked with it, and what is answered.
+/// Declares the queries. Each line gives the variant, its typed method, the parameters and the response type.
 macro_rules! queries {
     ($($(#[$doc:meta])* $name:ident $call:ident($($part:ident: $type:ty),*) -> $found:ty;)*) => {
-        /// A question to the books.
+        /// A read-only query to the ledger.
         #[allow(clippy::large_enum_variant, reason = "it is made once and answered, not kept")]
         #[derive(Clone, PartialEq, Debug)]
         pub enum Query {
@@ -24,7 +24,7 @@ macro_rules! queries {
             },)*
         }
 
-        /// The answer to a [`Query`], under the same name.
+        /// The response to a [`Query`]. Each variant has the same name as its query.
         #[allow(clippy::large_enum_variant, reason = "it is taken apart where it arrives")]
         #[derive(Clone, PartialEq, Debug)]
         pub enum Answer {
@@ -35,7 +35,7 @@ macro_rules! queries {
             $($(#[$doc])*
             ///
             /// # Errors
-            /// As [`Connection::read`].
+            /// See [`Connection::read`].
             pub fn $call(&self, $($part: $type),*) -> Result<$found, ConnectionError> {
                 let Answer::$name(found) = self.read(Query::$name { $($part),* })? else {
                     return Err(response_mismatch());
@@ -47,110 +47,112 @@ macro_rules! queries {
 }
 
 queries! {
-    /// Accounts, in the order of the ids; `None` for an unknown one.
+    /// Accounts, in the order of the ids. An unknown id yields `None`.
     Accounts accounts(ids: Vec<AccountId>) -> Vec<Option<Account>>;
     /// Accounts with their limits and open reservations, in the order of the ids.
     Positions positions(ids: Vec<AccountId>) -> Vec<Option<Position>>;
-    /// Transfers, however old, in the order of the ids.
+    /// Transfers of any age, in the order of the ids.
     Transfers transfers(ids: Vec<TransferId>) -> Vec<Option<Transfer>>;
-    /// What a [`Report`] finds: [`ask`](#method.ask) gives it by its type.
+    /// The results of a [`Report`]. [`run_report`](#method.ask) returns them typed.
     Report report(asked: Report) -> ReportAnswers;
-    /// What some of a loan's events moved.
+    /// The amounts moved by the given events of a loan.
     Moved moved(loan: LoanId, events: Vec<u128>) -> LoanEventAmounts;
-    /// An account's transfers that pass a filter.
+    /// An account's transfers that match a filter.
     AccountTransfers account_transfers(filter: AccountFilter) -> Vec<Transfer>;
-    /// A page of an account's statement, and the cursor of the next; `after` is the cursor of this one.
+    /// One page of an account statement, and the cursor of the next page. `after` is the cursor of the
+    /// requested page.
     Statement statement(asked: StatementQuery, after: Option<String>) -> Option<(Statement, Option<String>)>;
-    /// What one loan's events posted.
+    /// The transfers posted by a loan's events.
     LoanPostings loan_postings(loan: LoanId, direction: Direction, limit: u32) -> Vec<Transfer>;
-    /// Who asked for transfers, and who let them, in history's words; `None` where it was not recorded.
+    /// The initiator and approver of each transfer, as recorded in history, or `None` if not recorded.
     AskedBy asked_by(ids: Vec<TransferId>) -> Vec<Option<String>>;
-    /// The same of accounts that were opened.
+    /// The initiator and approver of each account opening, or `None` if not recorded.
     OpenedBy opened_by(ids: Vec<AccountId>) -> Vec<Option<String>>;
-    /// A page of the transfers that a search finds, and the cursor of the next.
+    /// One page of the transfers that match a search, and the cursor of the next page.
     FindTransfers find_transfers(search: TransferSearch, period: Period, after: Option<String>) -> (FoundTransfers, Option<String>);
-    /// A page of the accounts that a search finds, and the cursor of the next.
+    /// One page of the accounts that match a search, and the cursor of the next page.
     FindAccounts find_accounts(search: AccountSearch, period: Period, after: Option<String>) -> (Vec<Account>, Option<String>);
     /// Sums and counts by ledger and code.
     Turnover turnover(asked: TurnoverQuery) -> Turnovers;
-    /// The sums of accounts, by ledger and code: now, or at the end of a business date.
+    /// Account totals by ledger and code, either current or as of the end of a business date.
     TrialBalance trial_balance(as_of: Option<BusinessDate>) -> Vec<TrialBalanceLine>;
-    /// The loan book.
+    /// The loan portfolio.
     Portfolio portfolio() -> Portfolio;
-    /// How far day-end is.
+    /// The progress of day-end.
     DayEnd day_end_status() -> DayEndStatus;
-    /// The first stamp of a business date that has begun; `None` where each shard has its own.
+    /// The first timestamp of a business date that has started, or `None` if each shard has its own.
     BeginOfDay begin_of_day(date: BusinessDate) -> Option<Timestamp>;
-    /// The digest of all books; `None` where each shard has its own.
+    /// The digest of the entire ledger, or `None` if each shard has its own.
     Digest digest_of_all() -> Option<[u8; 32]>;
-    /// Payment files that were submitted, or those of them with this message id.
+    /// Submitted payment files, optionally filtered by message id.
     Batches batches(message_id: Option<String>) -> Vec<BatchEntry>;
     /// Standing instructions.
     Standing standing(which: Which) -> Instructions;
-    /// A page of all records of a range; `after` is what the page before told.
+    /// One page of all records in a range. `after` is the cursor returned with the previous page.
     Export export(asked: ExportRequest, after: Option<String>) -> ExportResponse;
 }
 
-/// What some of a loan's events moved.
+/// The amounts moved by selected events of a loan.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct LoanEventAmounts {
-    /// Whose account the loan is paid from; `None` where there is no such loan.
+    /// The account from which the loan is repaid, or `None` if the loan does not exist.
     pub account: Option<AccountId>,
-    /// One for each event; `None` where it was not taken.
+    /// One amount per event, or `None` if the event was not applied.
     pub amounts: Vec<Option<u128>>,
-    /// Whether the loan's product lets a collection take all it asks for or nothing.
+    /// Whether the loan's product makes collections all-or-nothing.
     pub collects_in_full: bool,
 }
 
 /// A page of an export.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ExportResponse {
-    /// Each with the shard that booked it; a ledger in a directory is shard 0.
+    /// The exported lines, each with the shard that booked it. A local ledger is shard 0.
     pub lines: Vec<(u32, ExportLine)>,
-    /// Where the next page begins; nothing at the end.
+    /// The cursor of the next page, or `None` on the last page.
     pub next: Option<String>,
-    /// Each piece of history that could not be read, in words.
+    /// An error message for each part of history that could not be read.
     pub errors: Vec<String>,
 }
 
-/// One of what is asked for in lists.
+/// Single-item versions of the list queries.
 impl dyn Connection + '_ {
-    /// An account.
+    /// Looks up an account.
     ///
     /// # Errors
-    /// As [`Connection::read`].
+    /// See [`Connection::read`].
     pub fn account(&self, id: AccountId) -> Result<Option<Account>, ConnectionError> {
         Ok(self.accounts(vec![id])?.pop().flatten())
     }
 
-    /// An account with its limit and open reservations.
+    /// Looks up an account with its limit and open reservations.
     ///
     /// # Errors
-    /// As [`Connection::read`].
+    /// See [`Connection::read`].
     pub fn position(&self, id: AccountId) -> Result<Option<Position>, ConnectionError> {
         Ok(self.positions(vec![id])?.pop().flatten())
     }
 
-    /// A transfer, however old.
+    /// Looks up a transfer of any age.
     ///
     /// # Errors
-    /// As [`Connection::read`].
+    /// See [`Connection::read`].
     pub fn transfer(&self, id: TransferId) -> Result<Option<Transfer>, ConnectionError> {
         Ok(self.transfers(vec![id])?.pop().flatten())
     }
 
-    /// What a report finds, such as `ask(question::Deposits(ids))`: of ids in their order, `None` for an unknown one.
+    /// Runs a typed report, such as `question::Deposits(ids)`. Results are in the order of the ids, with
+    /// `None` for an unknown id.
     ///
     /// # Errors
-    /// As [`Connection::read`].
+    /// See [`Connection::read`].
     pub fn run_report<Q: TypedReport>(&self, typed_report: Q) -> Result<Vec<Option<Q::Output>>, ConnectionError> {
         Q::extract_results(self.report(typed_report.report())?).ok_or_else(response_mismatch)
     }
 
-    /// A loan as of the business date.
+    /// Looks up a loan as of the business date.
     ///
     /// # Errors
-    /// As [`Connection::read`].
+    /// See [`Connection::read`].
     pub fn loan(&self, id: LoanId) -> Result<Option<LoanResponse>, ConnectionError> {
         Ok(self.run_report(question::Loans(vec![id]))?.pop().flatten())
     }

@@ -1,48 +1,51 @@
-//! What payers wrote in payment files: the nodes of a cluster keep it beside the books, until it is erased.
+//! Remittance texts from payment files. Cluster nodes store them outside the ledger until they are erased.
 //!
-//! It is personal data, so no command and no question has it. What the bytes mean is `fen-payments`' matter.
+//! The texts are personal data, so they never appear in a command or query. The bytes are opaque here;
+//! `fen-payments` defines their format.
 
 use crate::ConnectionError;
 use std::fmt::Debug;
 
-/// A piece of a file's texts on its way to the nodes.
+/// A chunk of a file's texts to upload to the nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TextsChunk {
     /// The file's key.
     pub key: u128,
-    /// Whether the file pays loans out or repays them.
+    /// Whether the file disburses or repays loans.
     pub has_loans: bool,
-    /// Where the piece begins.
+    /// The byte offset of the chunk.
     pub offset: u64,
-    /// Its bytes.
+    /// The chunk's bytes.
     pub content: Vec<u8>,
-    /// How long all of it is.
+    /// The total size of the file's texts.
     pub size: u64,
 }
 
-/// The nodes of a cluster, as far as they keep texts.
+/// The text storage interface of a cluster's nodes.
 pub trait TextNodes: Debug + Send + Sync {
-    /// Has all nodes keep a piece; names those that don't, with the reason.
+    /// Stores a chunk on all nodes. Returns the nodes that failed, each with the reason.
     ///
     /// # Errors
-    /// Where no node can be asked; so with all that follow.
+    /// Returns an error if no node is reachable.
     fn store(&self, chunk: TextsChunk) -> Result<Vec<String>, ConnectionError>;
 
-    /// Some bytes of a file's texts, and how long all of it is; zero where no node has it.
+    /// Reads a byte range of a file's texts. Also returns their total size, which is zero if no node has
+    /// them.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if no node is reachable.
     fn read(&self, key: u128, offset: u64, length: u64) -> Result<(Vec<u8>, u64), ConnectionError>;
 
-    /// The files of which there are texts, or those of them with loans.
+    /// Lists the files that have stored texts, optionally only those with loans.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if no node is reachable.
     fn keys(&self, loans_only: bool) -> Result<Vec<u128>, ConnectionError>;
 
-    /// Has all nodes erase a file's texts, or so many bytes from a place on; names those that don't.
+    /// Erases a file's texts on all nodes, either completely or a byte range given as offset and length.
+    /// Returns the nodes that failed.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if no node is reachable.
     fn erase(&self, key: u128, range: Option<(u64, u64)>) -> Result<Vec<String>, ConnectionError>;
 }

@@ -1,4 +1,4 @@
-//! What is agreed on accounts, as it is answered: deposits, spending rules, holds, and what customers may do.
+//! Response types for account agreements: deposits, spending rules, holds and customer limits.
 
 use crate::responses::{ToResponse as _, Minor, responses};
 use crate::deposit_terms::terms_to_json;
@@ -14,20 +14,20 @@ use fen_terms::{Currency, Day};
 use serde_json::Value;
 
 responses! {
-    /// What goes to another deposit at the end of a day, and comes back.
+    /// An end-of-day sweep to and from another deposit.
     struct SweepView of |sweep: &Sweep| {
         to: String,
         ceiling: Option<Minor<u128>>,
         floor: Option<Minor<u128>>,
     }
 
-    /// A transfer that counts from another day than the one on which it was booked.
+    /// A transfer whose value date differs from its booking date.
     struct ValueDateView of |value_date: &(TransferId, Day)| {
         transfer_id: String = value_date.0.to_string(),
         value_on: String = value_date.1.to_string(),
     }
 
-    /// The deposit that an account is, or was last, as of the business date.
+    /// An account's current or most recent deposit, as of the business date.
     struct DepositResponse of |deposit: &DepositView| {
         account_id: String,
         product_id: String,
@@ -36,32 +36,32 @@ responses! {
         matures_on: Option<String>,
         closed_on: Option<String>,
         renews: bool,
-        /// What earns today; below zero is an overdraft.
+        /// The balance that earns interest today. A negative value is an overdraft.
         earning: Minor,
-        /// Posted since it was opened, before tax.
+        /// Interest posted since the deposit was opened, before tax.
         interest: Minor,
         tax: Minor,
-        /// Interest up to today that is not posted yet.
+        /// Interest accrued up to today but not yet posted.
         accrued: Minor,
         dormant_since: Option<String>,
         sweep: Option<SweepView>,
-        /// The terms by which its interest is reckoned, by the names of `fen interest`.
+        /// The interest terms, with the field names of `fen interest`.
         terms: Value [default] = terms(deposit.ledger, &deposit.terms),
         value_dates: Vec<ValueDateView> [default],
         next_posting_on: Option<String>,
     }
 
-    /// A deposit product, as it is in force.
+    /// The current version of a deposit product.
     struct DepositProductResponse of |versioned: &(u32, &DepositProduct)| {
         product_id: String = versioned.1.id.to_string(),
         version: u32 = versioned.0,
-        /// The currency, by its number in ISO 4217.
+        /// The currency, as an ISO 4217 numeric code.
         ledger: u32 = versioned.1.ledger.get(),
-        /// What its accounts earn, by the names of `fen interest`.
+        /// The interest terms of its accounts, with the field names of `fen interest`.
         terms: Value = terms(versioned.1.ledger, &versioned.1.terms),
     }
 
-    /// What an account's money may be spent on, and what was spent under it.
+    /// An account's spending rule, and the amount spent under it.
     struct RuleResponse of |rule: &SpendingRule| {
         payees: Vec<String>,
         payee_codes: Vec<u16>,
@@ -76,21 +76,21 @@ responses! {
         payments: u32 = 0,
     }
 
-    /// Money that an account keeps back.
+    /// A hold on an account's funds.
     struct HoldResponse {
-        /// By what it is let go again.
+        /// The reference used to release the hold.
         reference: String,
-        /// In minor units; `max` for all that there is.
+        /// The amount in minor units, or `max` for all funds.
         amount: String,
-        /// Who still has to agree before it is let go.
+        /// The parties that must still approve the release.
         waits_for: Vec<String> [default, skip_serializing_if = "Vec::is_empty"],
     }
 
-    /// What a customer may do with all of his accounts, and what he has paid.
+    /// A customer's limits across all of their accounts, and the amounts they have paid.
     struct CustomerResponse of |record: &CustomerRecord| {
         state: String,
         level: u8,
-        /// The currency of the limits; 0 for none.
+        /// The currency of the limits, or 0 if there are none.
         ledger: u32,
         day_max: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
         year_max: Option<Minor<u128>> [skip_serializing_if = "Option::is_none"],
@@ -102,25 +102,26 @@ responses! {
         reference: String,
     }
 
-    /// What is agreed on an account beside its balance.
+    /// The agreements on an account, apart from its balance.
     struct AgreementsResponse {
         account_id: String,
-        /// Without a rule, money may be spent on anything, and nothing is told of what was spent.
+        /// The spending rule. Without one, spending is unrestricted and is not reported.
         rule: Option<RuleResponse> [flatten],
-        /// In the order of their references.
+        /// The holds, ordered by reference.
         holds: Vec<HoldResponse>,
         customer: Option<CustomerResponse> [skip_serializing_if = "Option::is_none"],
     }
 }
 
 impl HoldResponse {
-    /// In minor units; `None` for all that there is.
+    /// Returns the amount in minor units, or `None` if all funds are held.
     pub fn minor(&self) -> Option<u128> {
         self.amount.parse().ok()
     }
 }
 
-/// Terms by the names of `fen interest`; null where their currency is none.
+/// Serializes terms with the field names of `fen interest`. Returns null if the ledger code is not a
+/// currency.
 fn terms(ledger: LedgerCode, terms: &DepositTerms) -> Value {
     Currency::from_number(ledger.get()).map_or(Value::Null, |currency| terms_to_json(terms, currency))
 }
@@ -135,10 +136,10 @@ fn customer(customer: &Customer, today: Day) -> CustomerResponse {
 }
 
 impl AgreementsResponse {
-    /// Of an account; `None` where nothing is agreed.
+    /// Returns the agreements on an account, or `None` if it has none.
     pub fn of(book: &Book, account_id: AccountId) -> Option<Self> {
         let (state, customer_entry) = book.agreed_on(account_id)?;
-        // A bank that never closed a day counts by the calendar.
+        // If no business day has ever been closed, use the calendar date.
         let loans = book.loans();
         let today = loans.business_date().unwrap_or_else(|| loans.days().day_of(book.clock()));
         let today = Day::from_number(today.get());

@@ -1,7 +1,7 @@
-//! What is agreed on accounts, in JSON: deposits with their products, spending rules, holds.
+//! JSON parsing of account agreements: deposits and their products, spending rules and holds.
 //!
-//! A product has the names of `fen interest`. Its amounts are in minor units, as all of `exec`; one with a point in it can only
-//! be meant in major units, and is taken so.
+//! A product uses the field names of `fen interest`. Amounts are in minor units, as everywhere in `exec`. An
+//! amount with a decimal point can only mean major units and is parsed as such.
 
 use crate::decisions;
 use crate::deposits::{FIELDS, terms};
@@ -21,7 +21,7 @@ use fen_terms::{Currency, Money};
 use serde_json::Value;
 use std::borrow::Cow;
 
-/// The ops of agreements on accounts, with the fields of each beside `account_id` and `effective_on`.
+/// The agreement operations, each with its fields other than `account_id` and `effective_on`.
 pub const AGREEMENT_OPS: [(&str, &[&str]); 15] = [
     ("open_deposit", &["product_id", "renews"]),
     ("close_deposit", &[]),
@@ -66,10 +66,10 @@ pub const AGREEMENT_OPS: [(&str, &[&str]); 15] = [
     ("release", &["reference", "left", "by"]),
 ];
 
-/// What a deposit has and a product has not.
+/// Fields that apply to an individual deposit but not to a product.
 const DEPOSIT_ONLY_FIELDS: [&str; 5] = ["currency", "opened_on", "through", "closed_on", "movements"];
 
-/// The fields of terms that are amounts.
+/// The fields of the terms that hold amounts.
 const AMOUNTS: [&str; 11] = [
     "above",
     "amount",
@@ -84,12 +84,12 @@ const AMOUNTS: [&str; 11] = [
     "overdraft_month_max",
 ];
 
-/// The products of a line: those in its `events`, or the line itself as the only one.
+/// Parses the products in a line: those in its `events`, or the line itself as a single product.
 pub fn deposit_products(json: &Json, fields: &[Field]) -> Result<Vec<DepositProduct>, FieldError> {
     events(json, fields, usize::MAX, product)
 }
 
-/// The orders of a line, `op` being one of [`AGREEMENT_OPS`] or of [`RECEIVABLE_OPS`].
+/// Parses the operations in a line. `op` must be one of [`AGREEMENT_OPS`] or [`RECEIVABLE_OPS`].
 pub fn agreements(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<AgreementOrder>, FieldError> {
     let parse_event = if RECEIVABLE_OPS.iter().any(|(known, _)| *known == op) { receivable } else { operation };
     events(json, fields, AGREEMENT_ORDERS_MAX, |json, path| parse_event(op, json, path))
@@ -121,7 +121,7 @@ fn product(json: &Json, path: &Path) -> Result<DepositProduct, FieldError> {
     })
 }
 
-/// What an account costs. An account with an overdraft pays it out of that, too, unless something else is stated.
+/// Parses an account's charges. By default, an account with an overdraft may use it to pay them.
 fn charges(json: &Json, path: &Path, currency: Currency, has_overdraft: bool) -> Result<Charges, FieldError> {
     let known = [
         "opening",
@@ -148,7 +148,8 @@ fn charges(json: &Json, path: &Path, currency: Currency, has_overdraft: bool) ->
     })
 }
 
-/// A product as its file states it, for `put_deposit_product`: amounts in a file are in major units, with or without a point.
+/// Converts a product file for `put_deposit_product`. Amounts in a file are in major units, with or without a
+/// decimal point.
 pub fn product_from_file(product: Value) -> Value {
     let ledger = product["ledger"].as_u64().and_then(|ledger| u32::try_from(ledger).ok());
     match ledger.and_then(Currency::from_number) {
@@ -181,7 +182,7 @@ fn with_decimal_points(value: Value, decimals: u8) -> Value {
     }
 }
 
-/// The same with every amount in major units, as terms are read.
+/// Converts every amount to major units, which the terms parser expects.
 fn to_major_units<'a>(json: &Json<'a>, currency: Currency) -> Json<'a> {
     match json {
         Json::Object(fields) => Json::Object(
@@ -254,7 +255,7 @@ fn operation(op: &str, json: &Json, path: &Path) -> Result<AgreementOrder, Field
         _ => AgreementAction::ReopenPeriod { from: fields.required("from", day)? },
     };
     let account_id = if let AgreementAction::Decide(decision) = &action {
-        // Who asks for a loan may have no account yet.
+        // A loan applicant may not have an account yet.
         fields.optional("account_id", id)?.unwrap_or(decision.id)
     } else if action.is_the_banks() {
         0
@@ -268,7 +269,7 @@ fn operation(op: &str, json: &Json, path: &Path) -> Result<AgreementOrder, Field
     })
 }
 
-/// What is to be held: nothing is no hold.
+/// Parses a hold amount, which must not be zero.
 fn hold_amount(json: &Json, path: &Path) -> Result<Amount, FieldError> {
     Some(money(json, path)?)
         .filter(|minor| *minor > 0)
@@ -346,7 +347,7 @@ fn bounded_list<T>(
     parse_each(json, path, read)
 }
 
-/// What a value date makes of interest that is posted: `interest`, and the `tax` on it.
+/// Parses the correction that a value date makes to posted interest: `interest` and the `tax` on it.
 fn correction(fields: &Fields) -> Result<Option<Correction>, FieldError> {
     let interest = fields.optional("interest", signed)?;
     let tax = fields.optional("tax", signed)?;
@@ -354,7 +355,7 @@ fn correction(fields: &Fields) -> Result<Option<Correction>, FieldError> {
     Ok(is_specified.then(|| Correction { interest: interest.unwrap_or(0), tax: tax.unwrap_or(0) }))
 }
 
-/// Minor units that may be below zero.
+/// Parses a signed amount in minor units.
 fn signed(json: &Json, path: &Path) -> Result<i128, FieldError> {
     let digits = crate::terms::decimal_digits(json, path, "\"-12\"")?;
     digits.parse().map_err(|_| path.error(format!("'{digits}' is not a whole number of minor units")))

@@ -1,4 +1,4 @@
-//! From a line's JSON to an [`ExecCommand`]: every field known, every type right, or the whole line is refused.
+//! Parses a line's JSON into an [`ExecCommand`]. An unknown field or a wrong type rejects the entire line.
 
 use super::agreements::{AGREEMENT_OPS, agreements, deposit_products};
 use super::filters::{account_filter, query_filter};
@@ -18,12 +18,12 @@ use fen_book::{
     LimitChange, QueryFilter, TIMESTAMP_MAX, Transfer, TransferFlags, TransferId,
 };
 
-/// A command as `exec` takes it.
+/// A command accepted by `exec`.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ExecCommand {
     /// `create_accounts`
     CreateAccounts(Vec<Account>),
-    /// `create_accounts`, where an event has a limit or an opening balance
+    /// `create_accounts`, when an event has a limit or an opening balance
     OpenAccounts(Vec<AccountOpening>),
     /// `create_transfers`
     CreateTransfers(Vec<Transfer>),
@@ -43,7 +43,7 @@ pub enum ExecCommand {
     PutDepositProducts(Vec<DepositProduct>),
     /// Agreements on accounts, with their op
     Agreements(&'static str, Vec<AgreementOrder>),
-    /// A report, by its own op
+    /// A report, identified by its own op
     Report(Report),
     /// `day_end`
     DayEnd(BusinessDate),
@@ -67,7 +67,8 @@ pub enum ExecCommand {
     Tick(u64),
 }
 
-/// Every op but those of loan events, agreements and [reports](Report), as listed to who asks for another.
+/// All ops except those of loan events, agreements and [reports](Report). They are listed in the error for an
+/// unknown op.
 pub const OPS: [&str; 17] = [
     "create_accounts",
     "create_transfers",
@@ -89,7 +90,7 @@ pub const OPS: [&str; 17] = [
 ];
 
 impl ExecCommand {
-    /// The op that it came with and that its reply bears.
+    /// Returns the op of the command, which its reply repeats.
     pub fn op(&self) -> &'static str {
         match self {
             Self::CreateAccounts(_) | Self::OpenAccounts(_) => "create_accounts",
@@ -115,7 +116,7 @@ impl ExecCommand {
     }
 }
 
-/// The order that a line holds.
+/// Parses the command in a line.
 pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
     let root = Path::Root;
     let fields = object(json, &root)?;
@@ -173,8 +174,8 @@ fn day_end(fields: &[Field]) -> Result<ExecCommand, FieldError> {
     Ok(ExecCommand::DayEnd(business_date(through)))
 }
 
-/// Accounts; those of a batch in which any has a limit or an opening balance take two stamps each, so half as many
-/// make a command.
+/// Parses `create_accounts`. If any account in the batch has a limit or an opening balance, every account
+/// takes two timestamps, so the maximum batch size is halved.
 fn create_accounts(fields: &[Field]) -> Result<ExecCommand, FieldError> {
     let events = elements(fields, "events", EVENTS_MAX, account)?;
     let plain = |event: &AccountEvent| match event {

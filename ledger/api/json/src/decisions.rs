@@ -1,4 +1,4 @@
-//! Credit decisions in JSON: how one is put into the log, and how it is looked up. The names are those that `fen decide` answers with.
+//! JSON for recording and looking up credit decisions. The field names match the output of `fen decide`.
 
 use crate::responses::responses;
 use crate::terms::{Fields, day, percent};
@@ -12,7 +12,7 @@ use fen_book::decision::{
 use fen_book::{Amount, LedgerCode};
 use fen_terms::Day;
 
-/// The fields of a decision beside its account.
+/// The fields of a decision, other than its account.
 pub(crate) const FIELDS: [&str; 16] = [
     "id",
     "decision",
@@ -32,7 +32,7 @@ pub(crate) const FIELDS: [&str; 16] = [
     "sandbox",
 ];
 
-/// The decision that an object states.
+/// Parses a decision from an object's fields.
 pub(crate) fn decision(fields: &Fields) -> Result<CreditDecision, FieldError> {
     let amount = |name| Ok(fields.optional(name, money)?.map(Amount::new).unwrap_or_default());
     Ok(CreditDecision {
@@ -58,7 +58,7 @@ pub(crate) fn decision(fields: &Fields) -> Result<CreditDecision, FieldError> {
     })
 }
 
-/// One of several names.
+/// Parses one of a fixed set of names.
 fn choice<T: Copy>(json: &Json, path: &Path, variants: &[T], name: fn(T) -> &'static str) -> Result<T, FieldError> {
     let input = text(json, path)?;
     variants.iter().copied().find(|variant| name(*variant) == input).ok_or_else(|| {
@@ -106,7 +106,7 @@ fn sandbox(json: &Json, path: &Path) -> Result<Sandbox, FieldError> {
 }
 
 responses! {
-    /// A credit decision, as it was recorded. The hashes are SHA-256 of what was decided by.
+    /// A recorded credit decision. The hashes are SHA-256 digests of the decision's inputs.
     struct DecisionResponse of |decision: &DecisionView| {
         id: String,
         account_id: String,

@@ -1,6 +1,7 @@
-//! Terms of a deposit as they are told: by the names that `fen interest` takes, so that anybody can reckon them again.
+//! Serializes deposit terms with the field names that `fen interest` accepts, so that anyone can recalculate
+//! the interest.
 //!
-//! **Invariant.** What is told, read again, is the same terms; tested here.
+//! **Invariant.** Serializing terms and parsing the result yields the same terms. The tests here check this.
 
 use crate::deposits::{FIELDS, terms};
 use crate::terms::Fields;
@@ -12,25 +13,25 @@ use fen_deposits::{
 use fen_terms::{Currency, Money, RoundingMode};
 use serde_json::{Map, Value, json};
 
-/// Decimals of the major unit that a rounding unit can have.
+/// The maximum precision of a rounding unit, in decimal places of the major unit.
 const DECIMALS: u8 = 9;
 
-/// The terms that some JSON tells.
+/// Parses terms from JSON text.
 ///
 /// # Errors
-/// Which field is wrong.
+/// Returns an error that names the invalid field.
 pub fn parse_terms(text: &str, currency: Currency) -> Result<DepositTerms, FieldError> {
     let json = parse(text).map_err(|error| Path::Root.error(error.to_string()))?;
     terms(&Fields::of(&json, &Path::Root, &FIELDS)?, currency)
 }
 
-/// An object of the fields that are there.
+/// Builds an object from the fields that are `Some`.
 fn object_of_present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
     let fields = fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
     Value::Object(fields.collect())
 }
 
-/// Writes money in major units.
+/// Serializes parts of the terms, with money in major units.
 #[derive(Clone, Copy)]
 struct TermsSerializer(Currency);
 
@@ -76,7 +77,7 @@ impl TermsSerializer {
         object_of_present([("months", Some(json!(intro.months))), (name, Some(rates))])
     }
 
-    /// How long a deposit lasts, and what becomes of it early and afterwards.
+    /// Serializes the deposit's term, early withdrawal rules and post-maturity rules.
     fn term(self, terms: &DepositTerms) -> [(&'static str, Option<Value>); 3] {
         let term = terms.term.map(|term| match term {
             Term::Months(months) => json!({"months": months}),
@@ -105,7 +106,7 @@ fn held_rates(terms: &DepositTerms) -> Option<Value> {
     (!terms.held_rates.is_empty()).then(|| held.collect())
 }
 
-/// Terms by the names of `fen interest`, money in major units.
+/// Serializes terms with the field names of `fen interest`. Money is in major units.
 pub fn terms_to_json(terms: &DepositTerms, currency: Currency) -> Value {
     let serializer = TermsSerializer(currency);
     let changes = terms.changes.iter().map(|change| {

@@ -1,7 +1,7 @@
-//! Deposits in JSON: their terms, by the names that a deposit product has, and their movements.
+//! JSON parsing of deposits: their terms, with the field names of a deposit product, and their movements.
 //!
-//! Money is in major units and may be below zero where it can go; rates are per cent. Both are strings, or JSON numbers in
-//! the digits that they were written with.
+//! Money is in major units and may be negative for a withdrawal. Rates are percentages. Both are strings or
+//! JSON numbers, parsed exactly as written.
 
 use crate::fields::parse_each;
 use crate::terms::{Fields, choices, currency, day, decimal_digits, money, percent, rounding_mode};
@@ -14,7 +14,7 @@ use fen_deposits::{
 };
 use fen_terms::{Currency, DayCount, Money, RoundingMode};
 
-/// Every field that a deposit has.
+/// All fields of a deposit.
 pub(crate) const FIELDS: [&str; 24] = [
     "currency",
     "opened_on",
@@ -57,7 +57,7 @@ choices! {
     backdated(Backdated);
 }
 
-/// A deposit, and the currency that its money is in.
+/// Parses a deposit and its currency.
 pub fn deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
     let fields = Fields::of(json, &Path::Root, &FIELDS)?;
     let currency = fields.required("currency", currency)?;
@@ -71,7 +71,7 @@ pub fn deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
         movements: fields.required("movements", |json, path| movements(json, path, currency))?,
         terms,
     };
-    // A deposit that was closed, or that matures, says by that how long it earns.
+    // The closing or maturity date determines how long the deposit earns interest.
     let is_partial = deposit.terms.early.is_some_and(|early| early.part.is_some());
     let closed_on = closed_on.filter(|_| !is_partial);
     let through = fields.optional("through", day)?.or(closed_on).or_else(|| deposit.matures_on());
@@ -83,7 +83,7 @@ pub fn deposit(json: &Json) -> Result<(Deposit, Currency), FieldError> {
     Ok((deposit, currency))
 }
 
-/// The terms that a deposit, or a product, states.
+/// Parses the terms of a deposit or a product.
 pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms, FieldError> {
     let balance = fields.optional("balance", balance_rule)?.unwrap_or(BalanceRule::EndOfDay);
     let rounding = fields
@@ -101,7 +101,7 @@ pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms,
     let taxes = fields.optional("withholding", |json, path| withholdings(json, path, currency, rounding))?;
     let mut taxes = taxes.unwrap_or_default().into_iter();
     let rates = rates(fields, currency)?;
-    // An account may earn nothing and still cost something.
+    // An account may earn no interest and still be charged for an overdraft.
     let zero_rate = || overdraft.map(|_| vec![Tier { above: Money::ZERO, annual_rate: AnnualRate::ZERO }]);
     Ok(DepositTerms {
         tiers: rates
@@ -131,7 +131,7 @@ pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms,
     })
 }
 
-/// What a month's lowest balance earns is a twelfth of the year's, unless another day count is stated.
+/// Returns the default day count. Interest on a month's lowest balance is one twelfth of the annual interest.
 fn default_day_count(balance: BalanceRule) -> Counting {
     match balance {
         BalanceRule::EndOfDay | BalanceRule::Average => Counting::Days(DayCount::Actual365),
@@ -150,7 +150,7 @@ fn movements(json: &Json, path: &Path, currency: Currency) -> Result<Vec<Movemen
     })
 }
 
-/// Money that may be below zero.
+/// Parses a signed amount of money.
 fn signed_money(json: &Json, path: &Path, currency: Currency) -> Result<i128, FieldError> {
     let example = Money::new(1_000_000).display(currency.decimals()).to_string();
     let digits = decimal_digits(json, path, &format!("\"{example}\" or \"-{example}\""))?;
@@ -171,7 +171,7 @@ fn annual_rate(json: &Json, path: &Path) -> Result<AnnualRate, FieldError> {
     })
 }
 
-/// `annual_rate`, or `tiers`.
+/// Parses either `annual_rate` or `tiers`.
 fn rates(fields: &Fields, currency: Currency) -> Result<Option<Vec<Tier>>, FieldError> {
     let tiers = fields.optional("tiers", |json, path| tiers(json, path, currency))?;
     match (fields.optional("annual_rate", annual_rate)?, tiers) {
@@ -214,7 +214,7 @@ fn minimum(json: &Json, path: &Path, currency: Currency) -> Result<Minimum, Fiel
     })
 }
 
-/// A day count, by its own or another common name, or `months`.
+/// Parses a day count convention by its name or a common alias, or `months`.
 fn counting(json: &Json, path: &Path) -> Result<Counting, FieldError> {
     Counting::from_name(text(json, path)?).ok_or_else(|| {
         let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
@@ -222,7 +222,7 @@ fn counting(json: &Json, path: &Path) -> Result<Counting, FieldError> {
     })
 }
 
-/// When interest is posted, and the month in which a posting year ends.
+/// Parses the interest posting schedule and the month in which the posting year ends.
 fn posting(json: &Json, path: &Path) -> Result<(Posting, Option<u8>), FieldError> {
     let fields = Fields::of(json, path, &["every", "last_day", "booked", "year_ends_in"])?;
     let parse_u8 = |name: &str, message: &str| {
@@ -239,7 +239,7 @@ fn posting(json: &Json, path: &Path) -> Result<(Posting, Option<u8>), FieldError
     Ok((posting, parse_u8("year_ends_in", "must be a month, from 1 to 12")?))
 }
 
-/// What is rounded to, which may be finer than the currency's minor unit.
+/// Parses a rounding unit, which may be finer than the currency's minor unit.
 fn unit(json: &Json, path: &Path, currency: Currency) -> Result<RoundingUnit, FieldError> {
     let digits = decimal_digits(json, path, "\"0.01\"")?;
     RoundingUnit::parse(digits, currency.decimals()).ok_or_else(|| {
@@ -247,7 +247,8 @@ fn unit(json: &Json, path: &Path, currency: Currency) -> Result<RoundingUnit, Fi
     })
 }
 
-/// How interest or tax becomes money: a mode, or a mode, a unit and what is rounded.
+/// Parses the rounding of interest or tax: either a mode, or an object with a mode, a unit and the step at
+/// which to round.
 fn rounding(
     json: &Json,
     path: &Path,
@@ -269,7 +270,7 @@ fn rounding(
     })
 }
 
-/// `true` for whole major units, or the amount whose multiples earn.
+/// Parses the unit whose whole multiples earn interest: an amount, or `true` for one major unit.
 fn whole_units(json: &Json, path: &Path, currency: Currency) -> Result<Option<Money>, FieldError> {
     match json {
         Json::Boolean(false) => Ok(None),
@@ -280,7 +281,7 @@ fn whole_units(json: &Json, path: &Path, currency: Currency) -> Result<Option<Mo
     }
 }
 
-/// What a balance below zero costs, and what of it is charged.
+/// Parses the overdraft rate and the part of a negative balance that it applies to.
 fn overdraft(json: &Json, path: &Path, currency: Currency) -> Result<(Overdraft, ChargedOverdraft), FieldError> {
     let fields = Fields::of(json, path, &["annual_rate", "free", "charged"])?;
     let overdraft = Overdraft {
@@ -291,7 +292,7 @@ fn overdraft(json: &Json, path: &Path, currency: Currency) -> Result<(Overdraft,
     Ok((overdraft, charged.unwrap_or(ChargedOverdraft::BeyondFree)))
 }
 
-/// Rates of the first months.
+/// Parses the introductory rates for the first months.
 fn introductory(json: &Json, path: &Path, currency: Currency) -> Result<IntroductoryRates, FieldError> {
     let fields = Fields::of(json, path, &["months", "annual_rate", "tiers"])?;
     let tiers = rates(&fields, currency)?;
@@ -301,7 +302,7 @@ fn introductory(json: &Json, path: &Path, currency: Currency) -> Result<Introduc
     })
 }
 
-/// One tax, or a list of them, each of which is rounded by itself.
+/// Parses one withholding tax or a list of them. Each tax is rounded separately.
 fn withholdings(
     json: &Json,
     path: &Path,
@@ -314,7 +315,8 @@ fn withholdings(
     parse_each(json, path, |json, path| withholding(json, path, currency, fallback))
 }
 
-/// Tax is rounded as interest is, unless it has a rounding of its own: a mode, or a mode and a unit.
+/// Parses a withholding tax. It is rounded like interest unless it specifies its own rounding: a mode, or a
+/// mode and a unit.
 fn withholding(
     json: &Json,
     path: &Path,
@@ -337,7 +339,7 @@ fn term(json: &Json, path: &Path) -> Result<Term, FieldError> {
     }
 }
 
-/// Rates by the time that a deposit was held.
+/// Parses rates that depend on how long the deposit was held.
 fn held_rates(json: &Json, path: &Path) -> Result<Vec<HeldRate>, FieldError> {
     parse_each(json, path, |json, path| {
         let fields = Fields::of(json, path, &["months", "annual_rate"])?;
@@ -348,7 +350,7 @@ fn held_rates(json: &Json, path: &Path) -> Result<Vec<HeldRate>, FieldError> {
     })
 }
 
-/// What a deposit earns that is taken out early, and the rates of the time that it was held.
+/// Parses the early withdrawal terms and the rates by holding period.
 fn early(json: &Json, path: &Path, currency: Currency) -> Result<(Early, Vec<HeldRate>), FieldError> {
     let fields = Fields::of(json, path, &["way", "annual_rate", "less", "days", "part", "held_rates"])?;
     let mut held_rates = fields.optional("held_rates", held_rates)?.unwrap_or_default();

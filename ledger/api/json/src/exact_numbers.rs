@@ -1,19 +1,22 @@
-//! Whole numbers that can pass 2^53, as strings, for readers whose numbers are doubles: JavaScript rounds a stamp by up to 128 ns.
+//! Encodes integers that can exceed 2^53 as strings, for clients whose numbers are doubles. JavaScript rounds
+//! a timestamp by up to 128 ns.
 //!
-//! Ids, amounts and balances always are strings. What is left is named by [`can_pass_doubles`]; a client asks for those as strings, too,
-//! and gets them so whatever their value is. Commands take both forms everywhere.
+//! Ids, amounts and balances are always strings. [`may_exceed_f64`] identifies the remaining fields. A client
+//! can request these as strings too, and then receives strings regardless of the value. Commands accept both
+//! forms everywhere.
 
-/// Whether the number in a field of this name can be larger than a double holds exactly: stamps in nanoseconds, and the customer's own
-/// number of 64 bits.
+/// Returns whether the named field can exceed the range that a double represents exactly. This applies to
+/// nanosecond timestamps and the 64-bit user data.
 pub fn may_exceed_f64(field: &str) -> bool {
     field == "user_data_64" || field.starts_with("timestamp") || field.ends_with("_at")
 }
 
-/// An answer with these numbers as strings; all else is as it was. Takes one document, or several in lines.
+/// Rewrites these numbers in a response as strings and leaves the rest unchanged. Accepts one document, or
+/// several with one per line.
 pub fn quote_large_numbers(response: &str) -> String {
     let mut out = String::with_capacity(response.len() + response.len() / 16);
     let mut rest = response;
-    // From one string to the next: what stands between them is no text.
+    // Jump from string to string, since the bytes between them are not text.
     while let Some(start) = rest.find('"') {
         let length = string_length(&rest[start + 1..]);
         let (head, tail) = rest.split_at((start + length + 2).min(rest.len()));
@@ -32,7 +35,7 @@ pub fn quote_large_numbers(response: &str) -> String {
     out
 }
 
-/// Bytes up to the quote that ends a string.
+/// Returns the number of bytes before a string's closing quote.
 fn string_length(text: &str) -> usize {
     let mut is_escaped = false;
     let end = text.bytes().position(|byte| {

@@ -1,35 +1,36 @@
-//! Reading known fields out of an object, each mistake named by its path: `events[3].flags[0]`.
+//! Reads known fields from a JSON object. Each error carries the path of its field: `events[3].flags[0]`.
 
 use super::Json;
 use fen_book::{AccountId, Amount, Code, LedgerCode, Timestamp, TimeoutSeconds, TransferId};
 use std::fmt;
 
-/// The most fields in one object; far above any record, it keeps the search for repeats cheap.
+/// Maximum number of fields in one object. Far above what any record needs, it keeps the duplicate check
+/// cheap.
 const FIELDS_MAX: usize = 96;
 
-/// Where a value stands: a chain of steps on the stack, written out only when something is wrong there.
+/// The location of a value: a linked list of segments on the stack, formatted only when there is an error.
 #[derive(Clone, Copy, Debug)]
 pub enum Path<'p> {
-    /// The whole line.
+    /// The root: the entire input line.
     Root,
-    /// A field of the object before.
+    /// A field of the parent object.
     Field(&'p Path<'p>, &'p str),
-    /// An element of the list before.
+    /// An element of the parent list.
     Element(&'p Path<'p>, usize),
 }
 
 impl<'p> Path<'p> {
-    /// One step down, into a field.
+    /// Returns the path of the field `name` under this path.
     pub fn field(&'p self, name: &'p str) -> Path<'p> {
         Path::Field(self, name)
     }
 
-    /// One step down, into a list.
+    /// Returns the path of the list element at `index` under this path.
     pub fn element(&'p self, index: usize) -> Path<'p> {
         Path::Element(self, index)
     }
 
-    /// Something is wrong here.
+    /// Creates an error located at this path.
     pub fn error(&self, reason: impl Into<String>) -> FieldError {
         FieldError { field: self.to_string(), reason: reason.into() }
     }
@@ -46,16 +47,16 @@ impl fmt::Display for Path<'_> {
     }
 }
 
-/// What is wrong, and with which field.
+/// A validation error and the field that caused it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FieldError {
-    /// A path; empty for the line as a whole.
+    /// The path of the field; empty if the error concerns the entire line.
     pub field: String,
-    /// In words, with what to do where there is something.
+    /// A human-readable message, including the remedy if there is one.
     pub reason: String,
 }
 
-/// The fields of an object, none of them twice.
+/// Returns the fields of an object, rejecting duplicates.
 pub fn object<'j, 'a>(
     json: &'j Json<'a>,
     path: &Path,
@@ -74,7 +75,7 @@ pub fn object<'j, 'a>(
     Ok(fields)
 }
 
-/// The elements of a list.
+/// Returns the elements of a list.
 pub fn list<'j, 'a>(json: &'j Json<'a>, path: &Path) -> Result<&'j [Json<'a>], FieldError> {
     match json {
         Json::List(values) => Ok(values),
@@ -84,7 +85,7 @@ pub fn list<'j, 'a>(json: &'j Json<'a>, path: &Path) -> Result<&'j [Json<'a>], F
     }
 }
 
-/// What `read` makes of each element of a list.
+/// Parses each element of a list with `read`.
 pub(crate) fn parse_each<T>(
     json: &Json,
     path: &Path,
@@ -93,7 +94,7 @@ pub(crate) fn parse_each<T>(
     list(json, path)?.iter().enumerate().map(|(index, json)| read(json, &path.element(index))).collect()
 }
 
-/// A string.
+/// Parses a string.
 pub fn text<'j>(json: &'j Json<'_>, path: &Path) -> Result<&'j str, FieldError> {
     match json {
         Json::Text(text) => Ok(text),
@@ -103,7 +104,7 @@ pub fn text<'j>(json: &'j Json<'_>, path: &Path) -> Result<&'j str, FieldError> 
     }
 }
 
-/// `true` or `false`.
+/// Parses `true` or `false`.
 pub fn boolean(json: &Json, path: &Path) -> Result<bool, FieldError> {
     match json {
         Json::Boolean(value) => Ok(*value),
@@ -113,13 +114,13 @@ pub fn boolean(json: &Json, path: &Path) -> Result<bool, FieldError> {
     }
 }
 
-/// A whole number from 0 to the type's largest, as a JSON number or as a string of decimal digits.
+/// Parses an integer from 0 to the type's maximum, given as a JSON number or a string of decimal digits.
 pub fn integer<T: TryFrom<u128> + BoundedInteger>(json: &Json, path: &Path) -> Result<T, FieldError> {
     let value = decimal(digits(json, path)?, path, T::MAX_VALUE)?;
     T::try_from(value).map_err(|_| path.error(format!("is beyond the largest, {}", T::MAX_VALUE)))
 }
 
-/// An amount in minor units: a whole number, or `"max"` for 2^128 - 1.
+/// Parses an amount in minor units: an integer, or `"max"` for 2^128 - 1.
 pub fn money(json: &Json, path: &Path) -> Result<u128, FieldError> {
     match json {
         Json::Text(text) if text == "max" => Ok(u128::MAX),
@@ -129,7 +130,7 @@ pub fn money(json: &Json, path: &Path) -> Result<u128, FieldError> {
     }
 }
 
-/// An id: a whole number, or a string in hexadecimal (`0x...`) or in the form of a UUID.
+/// Parses an id: an integer, a hexadecimal string (`0x...`) or a UUID string.
 pub fn id(json: &Json, path: &Path) -> Result<u128, FieldError> {
     let digits = digits(json, path)?;
     if let Some(hex) = digits.strip_prefix("0x") {
@@ -142,15 +143,15 @@ pub fn id(json: &Json, path: &Path) -> Result<u128, FieldError> {
     decimal(digits, path, u128::MAX)
 }
 
-/// The same of a text that stands alone: on a command line, in a configuration.
+/// Parses an id from plain text, such as a command-line argument or a configuration value.
 ///
 /// # Errors
-/// What is wrong with it.
+/// Returns an error message if `text` is not a valid id.
 pub fn parse_id(text: &str) -> Result<u128, String> {
     id(&Json::Text(text.into()), &Path::Root).map_err(|error| error.reason)
 }
 
-/// A value that a field can hold.
+/// A type that can be parsed from a JSON field.
 pub(crate) trait FieldValue: Sized {
     fn read(json: &Json, path: &Path) -> Result<Self, FieldError>;
 }
@@ -180,7 +181,8 @@ field_values! {
     TimeoutSeconds: |json, path| integer(json, path).map(Self::new);
 }
 
-/// Reads an object: each field by its name into its place, or by what stands behind `by`. Any other field is refused.
+/// Parses an object, assigning each named field to its target, with the custom parser after `by` if there is
+/// one. Unknown fields are rejected.
 macro_rules! read_fields {
     (@place $json:ident, $path:ident, $($place:tt).+) => {
         $($place).+ = $crate::fields::FieldValue::read($json, &$path)?
@@ -203,9 +205,9 @@ macro_rules! read_fields {
 }
 pub(crate) use read_fields;
 
-/// The types that an integer field may have, with their largest value.
+/// An integer type that a field can have, with its maximum value.
 pub trait BoundedInteger {
-    /// The largest value.
+    /// The maximum value.
     const MAX_VALUE: u128;
 }
 
@@ -222,7 +224,7 @@ impl BoundedInteger for u128 {
     const MAX_VALUE: u128 = u128::MAX;
 }
 
-/// The text of a number, or of a string that must hold one.
+/// Returns the text of a number, or of a string that is expected to contain one.
 fn digits<'j>(json: &'j Json<'_>, path: &Path) -> Result<&'j str, FieldError> {
     match json {
         Json::Number(digits) => Ok(digits),
@@ -258,14 +260,14 @@ fn hexadecimal(digits: &str) -> Option<u128> {
     if is_valid { u128::from_str_radix(digits, 16).ok() } else { None }
 }
 
-/// The 32 digits of `8-4-4-4-12`, or `None` where the text has another shape.
+/// Returns the 32 digits of a UUID in `8-4-4-4-12` format, or `None` if the text has another format.
 fn uuid_digits(text: &str) -> Option<String> {
     let dashed = text.len() == 36
         && text.bytes().enumerate().all(|(index, byte)| (byte == b'-') == matches!(index, 8 | 13 | 18 | 23));
     dashed.then(|| text.replace('-', ""))
 }
 
-/// A text that a client sent, fit to stand in a message.
+/// Quotes and truncates client input for use in an error message.
 fn quote_truncated(text: &str) -> String {
     const DISPLAY_CHARS_MAX: usize = 48;
     match text.char_indices().nth(DISPLAY_CHARS_MAX) {
@@ -274,12 +276,12 @@ fn quote_truncated(text: &str) -> String {
     }
 }
 
-/// The value of a field that must be there.
+/// Returns the value of a required field, or an error if it is missing.
 pub fn required<T>(value: Option<T>, path: &Path, name: &str) -> Result<T, FieldError> {
     value.ok_or_else(|| path.field(name).error("is missing"))
 }
 
-/// A field that is not one of `known`.
+/// Creates the error for a field that is not in `known`.
 pub fn unknown_field(path: &Path, known: &[&str]) -> FieldError {
     path.error(format!("is not a field here; known are {}", known.join(", ")))
 }

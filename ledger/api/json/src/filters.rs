@@ -1,14 +1,15 @@
-//! What queries ask for. What a filter leaves out does not narrow it: both sides of an account, and as many answers as one reply takes.
+//! Query filters. An omitted field does not restrict the result: by default a filter matches both debits and
+//! credits and returns as many results as fit in one reply.
 
 use crate::fields::read_fields;
 use crate::{Json, Path, FieldError, object};
 use fen_book::{AccountFilter, EVENTS_MAX, QueryFilter};
 
-/// The answers of one reply where no `limit` is stated.
+/// The maximum number of results in one reply, used when `limit` is omitted.
 #[allow(clippy::cast_possible_truncation, reason = "it is some thousands")]
 const RESULTS_MAX: u32 = EVENTS_MAX as u32;
 
-/// `get_account_transfers`, `get_account_balances`
+/// Parses the filter of `get_account_transfers` and `get_account_balances`.
 pub fn account_filter(json: &Json) -> Result<AccountFilter, FieldError> {
     let path = Path::Root.field("filter");
     let fields = object(json, &path)?;
@@ -36,7 +37,7 @@ pub fn account_filter(json: &Json) -> Result<AccountFilter, FieldError> {
     Ok(filter)
 }
 
-/// `query_accounts`, `query_transfers`
+/// Parses the filter of `query_accounts` and `query_transfers`.
 pub fn query_filter(json: &Json) -> Result<QueryFilter, FieldError> {
     let path = Path::Root.field("filter");
     let mut filter = QueryFilter { limit: RESULTS_MAX, ..QueryFilter::default() };

@@ -1,15 +1,17 @@
-//! The ledger's commands and replies in JSON, as `fen exec` and REST speak them; strict, exact and bounded.
+//! JSON encoding of the ledger's commands and replies, as used by `fen exec` and the REST API. Parsing is
+//! strict, exact and bounded.
 //!
-//! [`order`] reads a command, [`reply`] writes its answer. [`terms`] reads loan terms, [`deposits`] deposits.
+//! [`command`] parses a command and [`reply`] writes its response. [`terms`] parses loan terms, and
+//! [`deposits`] parses deposits.
 //!
-//! A number keeps the text that it was written with, so an amount of 39 digits arrives as it was sent and `1.0`
-//! is never taken for `1`. Objects keep their fields in order, repeats included, so that a reader can name a
-//! field that is given twice instead of silently taking one of the two.
+//! Numbers keep their source text, so a 39-digit amount arrives without loss and `1.0` is never read as `1`.
+//! Objects keep their fields in order, including duplicates, so that a duplicate field can be reported
+//! instead of one value being chosen silently.
 //!
-//! **Limits.** [`DEPTH_MAX`] levels of nesting; the caller bounds the length of the text.
-//! **Deliberately absent.** Floats, comments, trailing commas, lone surrogates: all are refused. Carrying an
-//! order out: that is the part of a ledger or a cluster.
-//! Tested here, against `serde_json` in `tests` below, and through the binary in `ops/fen/tests`.
+//! **Limits.** [`DEPTH_MAX`] levels of nesting; the caller limits the input length. **Not supported, by
+//! design.** Floats, comments, trailing commas and lone surrogates are all rejected. Executing a command is
+//! the job of a ledger or a cluster. Tested in this crate, against `serde_json` in `tests` below, and through
+//! the binary in `ops/fen/tests`.
 
 pub mod agreement_reply;
 pub mod agreements;
@@ -43,28 +45,28 @@ pub use parse::{SyntaxError, parse};
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// The deepest nesting that is read; a command needs four levels, a product with its tables six.
+/// Maximum nesting depth. A command needs four levels, and a product with its tables needs six.
 pub const DEPTH_MAX: usize = 32;
 
-/// A value, borrowing from the text where it can.
+/// A JSON value that borrows from the input where possible.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Json<'a> {
     /// `null`.
     Null,
     /// `true` or `false`.
     Boolean(bool),
-    /// A number in the digits that it was written with.
+    /// A number, as its source text.
     Number(&'a str),
     /// A string, unescaped.
     Text(Cow<'a, str>),
     /// `[...]`.
     List(Vec<Json<'a>>),
-    /// `{...}`, in the order written.
+    /// `{...}`, with fields in source order.
     Object(Vec<(Cow<'a, str>, Json<'a>)>),
 }
 
 impl Json<'_> {
-    /// What it is, for a sentence such as "must be a list, not a string".
+    /// Returns the name of the value's type, for messages such as "must be a list, not a string".
     pub fn kind(&self) -> &'static str {
         match self {
             Json::Null => "null",

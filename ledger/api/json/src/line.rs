@@ -1,4 +1,4 @@
-//! What stands beside `op` in a line: the fields that an op has, and no other.
+//! Parses the fields that accompany `op` in a line. Fields that the op does not define are rejected.
 
 use crate::fields::parse_each;
 use crate::terms::Fields;
@@ -9,7 +9,7 @@ use std::borrow::Cow;
 /// A field of an object.
 pub(crate) type Field<'a> = (Cow<'a, str>, Json<'a>);
 
-/// The values of the fields that an op has beside `op`; what is in `names` may be absent here.
+/// Returns the values of the op's fields other than `op`, in the order of `names`. An absent field is `None`.
 pub(crate) fn values<'j, 'a, const N: usize>(
     fields: &'j [Field<'a>],
     names: [&'static str; N],
@@ -28,13 +28,13 @@ pub(crate) fn values<'j, 'a, const N: usize>(
     Ok(values)
 }
 
-/// The value of the one field that an op has beside `op`.
+/// Returns the value of an op's only field other than `op`.
 pub(crate) fn single_field<'j, 'a>(fields: &'j [Field<'a>], name: &'static str) -> Result<&'j Json<'a>, FieldError> {
     let [value] = values(fields, [name])?;
     required(value, &Path::Root, name)
 }
 
-/// The records of a batch, each read by `read`.
+/// Parses the records of a batch, each with `read`.
 pub(crate) fn elements<T>(
     fields: &[Field],
     name: &'static str,
@@ -44,7 +44,7 @@ pub(crate) fn elements<T>(
     batch(single_field(fields, name)?, name, count_max, read)
 }
 
-/// The same of a value that was found already.
+/// Parses the records of a batch from a value that has already been looked up.
 pub(crate) fn batch<T>(
     json: &Json,
     name: &str,
@@ -63,7 +63,7 @@ pub(crate) fn batch<T>(
     parse_each(json, &path, read)
 }
 
-/// What a line orders: each of its `events`, or the line itself as the only one.
+/// Parses the events of a line: each element of `events`, or the line itself as a single event.
 pub(crate) fn events<T>(
     json: &Json,
     fields: &[Field],
@@ -83,7 +83,7 @@ pub(crate) fn events<T>(
     parse_each(events, &path, read)
 }
 
-/// The ids that a look-up names.
+/// Parses the `ids` of a lookup.
 pub(crate) fn ids<T>(fields: &[Field], to_id: impl Fn(u128) -> T) -> Result<Vec<T>, FieldError> {
     elements(fields, "ids", EVENTS_MAX, |json, path| id(json, path).map(&to_id))
 }

@@ -1,4 +1,4 @@
-//! What `exec` answers about loans: outcomes, day-ends, and loans with their instalments.
+//! Loan responses of `exec`: outcomes, day-end results, and loans with their instalments.
 
 use super::reply::JsonResponse;
 use crate::responses::{ToResponse as _, Minor, responses};
@@ -13,7 +13,7 @@ use fen_book::loan::view::LoanView;
 use fen_terms::Day;
 use std::fmt::Write as _;
 
-/// Appends formatted text; writing to a string has no way to fail.
+/// Appends formatted text. Writing to a string cannot fail.
 macro_rules! put {
     ($out:expr, $($format:tt)*) => { write!($out, $($format)*).expect("writing to a string cannot fail") };
 }
@@ -37,7 +37,7 @@ impl JsonResponse for DayEndReply {
 }
 
 responses! {
-    /// An amount by component.
+    /// An amount broken down by component.
     struct ComponentAmounts: Copy, Default of |parts: &Parts| {
         principal: Minor,
         interest: Minor,
@@ -52,13 +52,13 @@ responses! {
         due_on: String,
         due: ComponentAmounts,
         paid: ComponentAmounts,
-        /// What of it was paid before the due day.
+        /// The part paid before the due date.
         paid_early: ComponentAmounts,
-        /// What of it was paid after the due day.
+        /// The part paid after the due date.
         paid_late: ComponentAmounts,
         waived: ComponentAmounts,
         written_off: ComponentAmounts,
-        /// What of the interest somebody else bears.
+        /// The part of the interest paid by a third party.
         subsidised: Minor,
         outstanding: ComponentAmounts = row.outstanding().to_response(),
     }
@@ -71,18 +71,18 @@ responses! {
         account_id: String,
         as_of: String,
         state: String = loan.state.name().to_owned(),
-        /// What was paid out.
+        /// The amount disbursed.
         drawn: Minor,
         overpaid: Minor,
-        /// What settles it today.
+        /// The amount that settles the loan today.
         payoff: Minor,
-        /// Interest up to today that is not billed yet.
+        /// Interest accrued up to today but not yet billed.
         accrued: Minor,
-        /// The line, where it is one.
+        /// The credit limit, if the loan is a credit line.
         line: Option<Minor>,
-        /// The buyer, if it was sold.
+        /// The buyer, if the loan was sold.
         owner: Option<String>,
-        /// What is owed, interest of days to come included.
+        /// The outstanding amounts, including future interest.
         balances: ComponentAmounts = loan.outstanding.to_response(),
         overdue: ComponentAmounts,
         paid: ComponentAmounts,
@@ -97,12 +97,12 @@ responses! {
         first_time_borrower: bool = loan.facts.is_first_time_borrower,
         collateral: String = loan.facts.collateral.to_string(),
         instalments: Vec<InstalmentView> = instalments(&loan.rows),
-        // A cluster of the first release tells none of these.
+        // A cluster running the first release returns none of the following fields.
         rate: Option<String> [skip_serializing_if = "Option::is_none"] = Some(loan.rate.percent.to_string()),
         rate_per: Option<String> [skip_serializing_if = "Option::is_none"] = Some(rate_per(loan.rate.basis).to_owned()),
-        /// What it costs a year, all fees included.
+        /// The annualised cost, including all fees.
         annual_cost: Option<String> = loan.annual_cost().to_response(),
-        /// What of `balances` is owed today.
+        /// The part of `balances` that is owed today.
         owed_today: Option<ComponentAmounts> [skip_serializing_if = "Option::is_none"] = Some(loan.owed_today.to_response()),
         watched_until: Option<String> [skip_serializing_if = "Option::is_none"],
         given_up_on: Option<String> [skip_serializing_if = "Option::is_none"]
@@ -113,28 +113,28 @@ responses! {
             = loan.given_up.as_ref().map(|given_up| given_up.recovered.to_response()),
     }
 
-    /// A loan among others of its borrower: `lookup_loans` tells the rest.
+    /// A summary of a loan in a borrower's loan list. `lookup_loans` returns the details.
     struct LoanSummary of |loan: &LoanView| {
         id: String,
         product_id: String,
         account_id: String,
         as_of: String,
         state: String = loan.state.name().to_owned(),
-        /// What was paid out.
+        /// The amount disbursed.
         drawn: Minor,
-        /// What is owed, interest of days to come included.
+        /// The outstanding amounts, including future interest.
         balances: ComponentAmounts = loan.outstanding.to_response(),
-        /// What of it is past due.
+        /// The part that is past due.
         overdue: Minor = loan.overdue.total().to_response(),
         days_past_due: u32 = loan.standing.days_past_due,
         class: String = loan.standing.class.name().to_owned(),
-        /// The first instalment from today on that is not paid.
+        /// The due date of the first unpaid instalment due today or later.
         next_due_on: Option<String> = next_due(loan).map(|row| row.due_on.to_string()),
         next_due: Option<Minor> = next_due(loan).map(|row| row.outstanding().total().to_response()),
     }
 }
 
-/// The first instalment from today on that is not paid.
+/// Returns the first unpaid instalment due today or later.
 fn next_due(loan: &LoanView) -> Option<&Row> {
     loan.rows.iter().find(|row| row.due_on >= loan.as_of && row.outstanding().total() > Money::ZERO)
 }
@@ -144,21 +144,22 @@ fn instalments(rows: &[Row]) -> Vec<InstalmentView> {
 }
 
 impl ComponentAmounts {
-    /// All of them.
+    /// Returns the sum of all components.
     pub fn total(&self) -> Minor {
         Minor(self.principal.0 + self.interest.0 + self.fees.0 + self.penalties.0)
     }
 }
 
 impl LoanResponse {
-    /// `12 % a year, 12.68 % a year with all costs`; nothing where the loan does not tell its rate.
+    /// Formats the rate and annualised cost, as in `12 % a year; annualised cost 12.68 %`. Returns `None` if
+    /// the response has no rate.
     pub fn format_pricing(&self) -> Option<String> {
         let (rate, per) = (self.rate.as_ref()?, self.rate_per.as_ref()?);
         let cost = self.annual_cost.as_ref().map(|cost| format!("; annualised cost {cost} %"));
         Some(format!("{rate} % a {per}{}", cost.unwrap_or_default()))
     }
 
-    /// What the schedule will still ask for, interest and fees of days to come, beyond what is owed today.
+    /// Returns the future interest and fees in the schedule, beyond what is owed today.
     pub fn future_charges(&self) -> Option<Minor> {
         let owed_today = self.owed_today?;
         let interest_and_fees = |parts: &ComponentAmounts| parts.interest.0 + parts.fees.0;

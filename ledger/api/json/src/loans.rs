@@ -1,4 +1,4 @@
-//! Loan events in JSON. An event stands in the line itself, or several in its `events`.
+//! Parses loan events from JSON. A line is either a single event or has several in `events`.
 
 use crate::line::{Field, events};
 use crate::terms::{Fields, PRODUCT_TERM_FIELDS, booking_date, day, percent, period, specified_terms};
@@ -27,7 +27,7 @@ pub const LOAN_OPS: [&str; 14] = [
     "sell",
 ];
 
-/// A loan event as it was sent: which loan and which day may be left out where the ledger knows them.
+/// A loan event as sent by the client. The loan and the date may be omitted when the ledger can infer them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoanEvent {
     id: u128,
@@ -36,7 +36,7 @@ pub struct LoanEvent {
     action: LoanAction,
 }
 
-/// The events of a line, `op` being one of [`LOAN_OPS`].
+/// Parses the events of a line. `op` must be one of [`LOAN_OPS`].
 pub fn loan_events(op: &str, json: &Json, fields: &[Field]) -> Result<Vec<LoanEvent>, FieldError> {
     events(json, fields, EVENTS_MAX, |json, path| loan_event(op, json, path))
 }
@@ -53,7 +53,7 @@ const OPENING_FIELDS: [&str; 9] = [
     "collateral",
 ];
 
-/// The fields of an op beside `id`, `loan_id` and `effective_on`.
+/// Returns the fields of an op other than `id`, `loan_id` and `effective_on`.
 fn op_specific_fields(op: &str) -> Vec<&'static str> {
     match op {
         "open_line" | "disburse" => OPENING_FIELDS.into_iter().chain(PRODUCT_TERM_FIELDS).collect(),
@@ -69,7 +69,7 @@ fn op_specific_fields(op: &str) -> Vec<&'static str> {
 }
 
 fn loan_event(op: &str, json: &Json, path: &Path) -> Result<LoanEvent, FieldError> {
-    // Only in a line of its own does an event stand beside its `op`.
+    // An event has an `op` field only when it is the line itself.
     let op_field = matches!(path, Path::Root).then_some("op");
     let known: Vec<&str> =
         op_field.into_iter().chain(["id", "loan_id", "effective_on"]).chain(op_specific_fields(op)).collect();
@@ -114,7 +114,7 @@ fn parse_action(op: &str, fields: &Fields) -> Result<LoanAction, FieldError> {
     })
 }
 
-/// An amount, or `"due"` for whatever is due.
+/// Parses an amount, or `"due"` for the amount currently due.
 fn money_or_due(json: &Json, path: &Path) -> Result<u128, FieldError> {
     let is_due = matches!(json, Json::Text(text) if text == "due");
     if is_due { Ok(DUE.get()) } else { money(json, path) }
@@ -154,7 +154,7 @@ fn reschedule(fields: &Fields) -> Result<LoanAction, FieldError> {
     }))
 }
 
-/// Where a repayment in advance goes.
+/// Parses how an advance repayment is allocated.
 pub fn in_advance(json: &Json, path: &Path) -> Result<InAdvance, FieldError> {
     InAdvance::from_name(text(json, path)?)
         .ok_or_else(|| path.error("must be one of next_instalments, last_instalments, spread"))
@@ -168,15 +168,15 @@ fn charge_kind(json: &Json, path: &Path) -> Result<ChargeKind, FieldError> {
     }
 }
 
-/// A day as the book counts it.
+/// Converts a calendar day to the ledger's business date.
 pub fn business_date(day: Day) -> BusinessDate {
     BusinessDate::new(day.number())
 }
 
 impl LoanEvent {
-    /// The order for the ledger, which fills in what is left out: the loan of the event that is waived or reversed,
-    /// and the business date. A waiver or reversal without an id gets the complement of its event's, so that a retry
-    /// is known as one.
+    /// Converts the event to a ledger command. The ledger fills in omitted values: the loan of the event
+    /// being waived or reversed, and the business date. A waiver or reversal without an id gets the bitwise
+    /// complement of its target event's id, which makes retries idempotent.
     pub fn into_command(self) -> LoanOrder {
         let targets_event_only = !matches!(self.action, LoanAction::Waive { forgive: Some(_), .. });
         let id = match self.action.event() {

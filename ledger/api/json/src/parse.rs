@@ -1,14 +1,15 @@
-//! From text to [`Json`], by recursive descent; the first thing that is not JSON ends it, with its column.
+//! A recursive descent parser from text to [`Json`]. It stops at the first syntax error and reports its
+//! column.
 
 use super::{DEPTH_MAX, Json};
 use std::borrow::Cow;
 
-/// Why a text is no JSON.
+/// A JSON syntax error.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SyntaxError {
-    /// Bytes before the place, plus one.
+    /// The 1-based byte offset of the error.
     pub column: usize,
-    /// What was expected or found there.
+    /// A description of what was expected or found.
     pub message: &'static str,
 }
 
@@ -19,7 +20,7 @@ impl std::fmt::Display for SyntaxError {
 }
 
 impl SyntaxError {
-    /// The same for a text of several lines, with the line and the column in it.
+    /// Formats the error with a line and column number if `text` has several lines.
     pub fn display_with_line(&self, text: &str) -> String {
         let before = &text.as_bytes()[..self.column.saturating_sub(1).min(text.len())];
         let line = 1 + before.split(|byte| *byte == b'\n').skip(1).count();
@@ -33,7 +34,7 @@ impl SyntaxError {
     }
 }
 
-/// Reads exactly one value and nothing after it but white space.
+/// Parses exactly one value, followed only by whitespace.
 pub fn parse(text: &str) -> Result<Json<'_>, SyntaxError> {
     let mut cursor = TextCursor { text, offset: 0 };
     cursor.skip_whitespace();
@@ -45,7 +46,7 @@ pub fn parse(text: &str) -> Result<Json<'_>, SyntaxError> {
     Ok(value)
 }
 
-/// A position in the text; `at` is always on a character's boundary.
+/// A position in the input. `offset` is always on a character boundary.
 struct TextCursor<'a> {
     text: &'a str,
     offset: usize,
@@ -66,7 +67,7 @@ impl<'a> TextCursor<'a> {
         }
     }
 
-    /// Steps over `byte` if it is next.
+    /// Consumes `byte` if it is next.
     fn consume(&mut self, byte: u8) -> bool {
         let found = self.peek() == Some(byte);
         if found {
@@ -92,7 +93,7 @@ impl<'a> TextCursor<'a> {
         }
     }
 
-    /// What people and programs write into JSON that it does not have, by its name.
+    /// Returns a specific message if the input continues with a common construct that is not valid JSON.
     fn common_mistake_hint(&self) -> Option<&'static str> {
         let rest = &self.text[self.offset..];
         let starts_with_any = |prefixes: &[&str]| prefixes.iter().any(|prefix| rest.starts_with(prefix));
@@ -178,7 +179,7 @@ impl<'a> TextCursor<'a> {
         }
     }
 
-    /// The shape of a number only; what range it must be in is the field's affair.
+    /// Checks only the syntax of a number. Each field checks its own range.
     fn number(&mut self) -> Result<Json<'a>, SyntaxError> {
         let start = self.offset;
         self.consume(b'-');
@@ -209,7 +210,7 @@ impl<'a> TextCursor<'a> {
         if self.offset == start { Err(self.syntax_error("a digit must stand here")) } else { Ok(()) }
     }
 
-    /// A string; copied only when it has escapes.
+    /// Parses a string, copying it only if it contains escapes.
     fn string(&mut self) -> Result<Cow<'a, str>, SyntaxError> {
         self.offset += 1;
         let start = self.offset;
@@ -251,7 +252,7 @@ impl<'a> TextCursor<'a> {
         }
     }
 
-    /// What follows a backslash.
+    /// Parses the escape sequence after a backslash.
     fn escape(&mut self) -> Result<char, SyntaxError> {
         let Some(byte) = self.peek() else { return Err(self.syntax_error("a string is not closed")) };
         let unescaped = match byte {
@@ -270,7 +271,7 @@ impl<'a> TextCursor<'a> {
         Ok(unescaped)
     }
 
-    /// `uXXXX`, or a pair of them for a character beyond 16 bits.
+    /// Parses `uXXXX`, or a surrogate pair for a character beyond 16 bits.
     fn unicode(&mut self) -> Result<char, SyntaxError> {
         let high = self.four_hex()?;
         if !(0xd800..0xe000).contains(&high) {
@@ -287,7 +288,7 @@ impl<'a> TextCursor<'a> {
         char::from_u32(code).ok_or_else(|| self.syntax_error("no such character"))
     }
 
-    /// Steps over `u` and four hexadecimal digits.
+    /// Consumes `u` and four hexadecimal digits.
     fn four_hex(&mut self) -> Result<u32, SyntaxError> {
         self.offset += 1;
         let digits = self.text.get(self.offset..self.offset + 4).filter(|d| d.bytes().all(|b| b.is_ascii_hexdigit()));

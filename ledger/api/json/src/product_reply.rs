@@ -1,6 +1,7 @@
-//! A product as people and programs look at it: every term by its name in `put_product`, and whose word it is.
+//! The external view of a product: each term under its `put_product` name, with the source of its value.
 //!
-//! **Invariant.** What a product is told as, put again, is the same product; held by the test below for all examples.
+//! **Invariant.** Passing a product's response back to `put_product` yields the same product. The test below
+//! checks this for all examples.
 
 use crate::command::{ExecCommand, parse_command};
 use crate::products::rate_per;
@@ -17,7 +18,7 @@ use fen_terms::{
 };
 use serde_json::{Map, Value, json};
 
-/// The product that some fields make, as `put_product` takes them or `lookup_products` tells them.
+/// Parses a product from fields as accepted by `put_product` or returned by `lookup_products`.
 pub fn parse_product(fields: &Value) -> Option<Product> {
     let response_only_fields = ["product_version", "defaults", "left_to_loans"];
     let fields = fields.as_object()?.iter().filter(|(name, _)| !response_only_fields.contains(&name.as_str()));
@@ -27,14 +28,15 @@ pub fn parse_product(fields: &Value) -> Option<Product> {
     products.into_iter().next()
 }
 
-/// Who says what a term is.
+/// The source of a term's value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TermSource {
-    /// The product.
+    /// The product specifies the value.
     Product,
-    /// Nobody: it is what holds where a product says nothing.
+    /// The product omits the term, so the default applies.
     Default,
-    /// Each loan; the value is what holds where it says nothing. Without a value, it must.
+    /// Each loan specifies the value. The term's value is the default for loans that omit it; without a
+    /// value, the loan must specify it.
     Loan,
 }
 
@@ -43,18 +45,18 @@ pub enum TermSource {
 pub struct Term {
     /// Its name in `put_product`.
     pub name: &'static str,
-    /// What it is, as `put_product` takes it.
+    /// The value, in the format that `put_product` accepts.
     pub value: Option<Value>,
-    /// Whose word it is.
+    /// The source of the value.
     pub source: TermSource,
 }
 
-/// A product as it is answered: its version, its terms, and which of them are defaults or are left to each loan.
+/// A product response: its version, its terms, and which terms are defaults or are left to each loan.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ProductResponse {
     /// The product.
     pub product: Product,
-    /// The number of its version, from one.
+    /// The version number, starting at one.
     pub version: u32,
 }
 
@@ -72,7 +74,7 @@ impl JsonResponse for ProductResponse {
     }
 }
 
-/// The fields that `put_product` takes for the same product.
+/// Returns the `put_product` fields that recreate the product.
 pub fn put_product_fields(product: &Product) -> Map<String, Value> {
     let identity = [("id", json!(product.id.to_string())), ("ledger", json!(product.ledger.get()))];
     let product_terms = terms(product).into_iter().filter(|term| term.source != TermSource::Loan);
@@ -80,12 +82,12 @@ pub fn put_product_fields(product: &Product) -> Map<String, Value> {
     identity.into_iter().chain(product_terms).map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-/// Every term that a product may have: those that nobody states and that have no default are left out.
+/// Returns all terms of a product, except those that are unspecified and have no default.
 pub fn terms(product: &Product) -> Vec<Term> {
     let default_product = Product {
         id: product.id,
         ledger: product.ledger,
-        // What `put_product` takes where it is left out.
+        // The value that `put_product` uses when the field is omitted.
         penalty_multiple: crate::products::DEFAULT_PENALTY_MULTIPLE,
         ..Product::default()
     };
@@ -97,7 +99,7 @@ pub fn terms(product: &Product) -> Vec<Term> {
     schedule_terms(&product.terms).into_iter().chain(rule_terms).collect()
 }
 
-/// The terms of the schedule, which a product states or leaves to each loan.
+/// Returns the schedule terms, which a product either specifies or leaves to each loan.
 fn schedule_terms(terms: &SpecifiedTerms) -> Vec<Term> {
     let rate = terms.rate.map(|rate| (rate.basis.name(), json!(rate.percent.to_string())));
     let (rate_name, rate) = rate.map_or((RateBasis::Annual.name(), None), |(name, rate)| (name, Some(rate)));
@@ -125,7 +127,8 @@ fn schedule_terms(terms: &SpecifiedTerms) -> Vec<Term> {
         ),
         ("later_draws", text(terms.later_draws.map(LaterDraws::name)), Some(json!("remaining_term"))),
     ];
-    // Either of the two says how many instalments there are; the others without a default mean nothing where none says them.
+    // Either field determines the number of instalments. The other terms without a default have no effect
+    // when they are unspecified.
     let has_count = terms.periods.is_some() || terms.due_dates.is_some();
     let is_required = |name: &str| match name {
         "periods" => !has_count,
@@ -140,7 +143,8 @@ fn schedule_terms(terms: &SpecifiedTerms) -> Vec<Term> {
     terms.collect()
 }
 
-/// The rules beside the schedule, in the order in which `put_product` lists them; `None` where there is none.
+/// Returns the rules other than the schedule terms, in the order in which `put_product` lists them. An unset
+/// rule is `None`.
 fn rules(product: &Product) -> Vec<(&'static str, Option<Value>)> {
     let count = |count: Option<u16>| count.map(Value::from);
     let mut rules = vec![
@@ -281,7 +285,7 @@ fn minor(money: Money) -> Value {
     json!(money.get().to_string())
 }
 
-/// An object of the fields that are there.
+/// Builds an object from the fields that have a value.
 fn object_of_present<const N: usize>(fields: [(&str, Option<Value>); N]) -> Value {
     let fields = fields.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?)));
     Value::Object(fields.collect())

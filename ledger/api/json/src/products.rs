@@ -1,4 +1,4 @@
-//! `put_product` in JSON: the terms and rules that its loans share.
+//! Parses `put_product` from JSON: the terms and rules shared by a product's loans.
 
 use super::loans::in_advance;
 use crate::fields::parse_each;
@@ -17,7 +17,7 @@ use fen_book::loan::subsidy::{Compensation, Subsidy};
 use fen_terms::{Currency, Percent, RateBasis};
 use std::sync::Arc;
 
-/// The fields of a product beside its terms.
+/// The fields of a product other than its terms.
 const RULE_FIELDS: [&str; 34] = [
     "op",
     "id",
@@ -55,10 +55,10 @@ const RULE_FIELDS: [&str; 34] = [
     "watch",
 ];
 
-/// Interest for lateness where a product does not say: one and a half times the rate.
+/// The default penalty interest multiple: 1.5 times the loan's rate.
 pub(crate) const DEFAULT_PENALTY_MULTIPLE: Option<Percent> = Percent::new(3, 2);
 
-/// The products of a line: those in its `events`, or the line itself as the only one.
+/// Parses the products of a line: each element of `events`, or the line itself as a single product.
 pub fn products(json: &Json, fields: &[Field]) -> Result<Vec<Product>, FieldError> {
     events(json, fields, usize::MAX, product)
 }
@@ -96,12 +96,13 @@ fn product(json: &Json, path: &Path) -> Result<Product, FieldError> {
         write_off_days: fields.optional("write_off_after_days", integer)?,
         subsidy: fields.optional("subsidy", subsidy)?,
         compensation: fields.optional("compensation", compensation)?,
-        // The default, stated, is the default: so a product that is told term by term is the same one again.
+        // An explicit default is normalised to `None`, so that a product returned term by term parses to the
+        // same product.
         watch: fields.optional("watch", watch)?.filter(|watch| *watch != Watch::default()),
     })
 }
 
-/// How a loan is classed that was spread anew.
+/// Parses the classification that applies to a re-amortised loan.
 fn watch(json: &Json, path: &Path) -> Result<Watch, FieldError> {
     let fields = Fields::of(json, path, &["months", "class", "stage"])?;
     let defaults = Watch::default();
@@ -122,7 +123,7 @@ fn watch(json: &Json, path: &Path) -> Result<Watch, FieldError> {
     })
 }
 
-/// Up to which day a loan bears interest that is settled early.
+/// Parses the day up to which interest accrues on a loan that is settled early.
 fn settlement_day(fields: &Fields) -> Result<SettlementDay, FieldError> {
     let accrues_interest = fields.optional("settlement_day_bears_interest", boolean)?.unwrap_or_default();
     let same_day_rule = if accrues_interest { SettlementDay::BearsInterest } else { SettlementDay::Free };
@@ -134,7 +135,7 @@ fn settlement_day(fields: &Fields) -> Result<SettlementDay, FieldError> {
     Ok(accrues_until.unwrap_or(same_day_rule))
 }
 
-/// What a rate is for, as products and loans name it.
+/// Returns the period of a rate, as named in products and loans.
 pub const fn rate_per(basis: RateBasis) -> &'static str {
     match basis {
         RateBasis::Annual => "year",
@@ -142,7 +143,7 @@ pub const fn rate_per(basis: RateBasis) -> &'static str {
     }
 }
 
-/// What `rate_min` and `rate_max` are for.
+/// Parses the period that `rate_min` and `rate_max` refer to.
 fn read_rate_per(json: &Json, path: &Path) -> Result<RateBasis, FieldError> {
     let name = text(json, path)?;
     let known = RateBasis::ALL.iter().copied().find(|basis| rate_per(*basis) == name);
@@ -153,7 +154,7 @@ fn down_payment_from(json: &Json, path: &Path) -> Result<DownPaymentFrom, FieldE
     DownPaymentFrom::from_name(text(json, path)?).ok_or_else(|| path.error("must be repayment or draw"))
 }
 
-/// What is charged of itself: at disbursement, with each instalment, for a late one.
+/// Parses the automatic fees: at disbursement, with each instalment, and for a late instalment.
 fn fees(json: &Json, path: &Path) -> Result<Fees, FieldError> {
     let fields = Fields::of(json, path, &["disbursement", "instalment", "late"])?;
     let simple_fee = |json: &Json, path: &Path| fee_rule(&Fields::of(json, path, &["amount", "percent"])?);
@@ -194,7 +195,8 @@ fn line_kind(json: &Json, path: &Path) -> Result<LineKind, FieldError> {
     LineKind::from_name(text(json, path)?).ok_or_else(|| path.error("must be revolving or closed_end"))
 }
 
-/// Who bears a part of the interest: percentage points a year, at most a share of it, at most so much a borrower.
+/// Parses an interest subsidy: the paying party, percentage points per year, the maximum share of the
+/// interest, and the cap per borrower.
 fn subsidy(json: &Json, path: &Path) -> Result<Subsidy, FieldError> {
     let fields = Fields::of(json, path, &["party", "points", "share_max", "per_borrower"])?;
     Ok(Subsidy {
@@ -205,7 +207,7 @@ fn subsidy(json: &Json, path: &Path) -> Result<Subsidy, FieldError> {
     })
 }
 
-/// Who makes good a part of the loss: a share of it, at most so much a loan.
+/// Parses loss compensation: the paying party, its share of the loss, and the cap per loan.
 fn compensation(json: &Json, path: &Path) -> Result<Compensation, FieldError> {
     let fields = Fields::of(json, path, &["party", "share", "per_loan"])?;
     Ok(Compensation {
@@ -215,7 +217,7 @@ fn compensation(json: &Json, path: &Path) -> Result<Compensation, FieldError> {
     })
 }
 
-/// An amount in minor units, no larger than loans may be.
+/// Parses an amount in minor units, up to the maximum for loans.
 fn minor(json: &Json, path: &Path) -> Result<Money, FieldError> {
     let amount: u128 = integer(json, path)?;
     let bounded = if amount > MONEY_MAX { None } else { i128::try_from(amount).ok() };
@@ -255,9 +257,9 @@ fn interest_on(json: &Json, path: &Path) -> Result<InterestOn, FieldError> {
     InterestOn::from_name(text(json, path)?).ok_or_else(|| path.error("must be schedule or balance"))
 }
 
-/// What is not stated stays as regulators' defaults have it.
+/// Parses the classification rules. Omitted values keep the regulatory defaults.
 fn classes(fields: &Fields) -> Result<Classes, FieldError> {
-    // IFRS 9 presumes a significant increase of risk when more than 30 days are past due.
+    // IFRS 9 presumes a significant increase in credit risk when a loan is more than 30 days past due.
     let mut classes = Classes { stage_days: [31, 90], ..Classes::default() };
     let thresholds = ["special_mention", "substandard", "doubtful", "loss"];
     fields.optional("classification", |json, path| {
@@ -273,7 +275,7 @@ fn classes(fields: &Fields) -> Result<Classes, FieldError> {
         let fields = Fields::of(json, path, &["stage_2", "stage_3"])?;
         let [stage_2, stage_3] = ["stage_2", "stage_3"].map(|name| fields.optional(name, integer));
         let stage_3_days = stage_3?.unwrap_or(classes.stage_days[1]);
-        // Who states only that stage 3 begins on day 31 means an earlier stage 2.
+        // If only stage 3 is specified, for example from day 31, stage 2 must start earlier.
         let default_stage_2_days = classes.stage_days[0].min(stage_3_days.saturating_sub(1));
         classes.stage_days = [stage_2?.unwrap_or(default_stage_2_days), stage_3_days];
         Ok(())

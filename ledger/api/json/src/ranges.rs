@@ -1,12 +1,12 @@
-//! Ranges in writing, as searches are asked for on the command line and over REST: `LOW..HIGH` with both ends, `LOW..`,
-//! `..HIGH`, or one value.
+//! Parses the range syntax used by searches on the command line and over REST: `LOW..HIGH` (inclusive),
+//! `LOW..`, `..HIGH`, or a single value.
 
 use crate::parse_id;
 use fen_ledger::search::Bounds;
 
-/// What a whole number may be at most.
+/// An integer type with a maximum value.
 pub trait UpperBounded {
-    /// The largest.
+    /// The maximum value.
     const UPPER_BOUND: Self;
 }
 
@@ -34,18 +34,18 @@ fn range<T: PartialOrd + Copy>(
     Ok((low..=high).into())
 }
 
-/// A range of ids: decimal, `0x` hexadecimal or UUIDs.
+/// Parses a range of ids: decimal, `0x` hexadecimal or UUIDs.
 ///
 /// # Errors
-/// What is wrong with it.
+/// Returns an error if a bound is not a valid id or the bounds are reversed.
 pub fn ids(text: &str) -> Result<Bounds<u128>, String> {
     range(text, 0, u128::MAX, parse_id)
 }
 
-/// A range of whole numbers.
+/// Parses a range of integers.
 ///
 /// # Errors
-/// What is wrong with it.
+/// Returns an error if a bound is not a valid integer or the bounds are reversed.
 pub fn integers<T>(text: &str) -> Result<Bounds<T>, String>
 where
     T: std::str::FromStr + UpperBounded + Default + PartialOrd + Copy,
@@ -55,10 +55,10 @@ where
     })
 }
 
-/// The flags of these names, joined.
+/// Returns the union of the flags with the given names.
 ///
 /// # Errors
-/// The name that is none, with those that are.
+/// Returns an error, listing the valid names, if a name is unknown.
 pub fn flags<'a, T: Copy>(
     names: impl IntoIterator<Item = &'a str>,
     known: &[(&'static str, T)],

@@ -1,4 +1,4 @@
-//! Receivables in JSON: orders, and claims as they stand.
+//! JSON encoding of receivables: their commands and their current state.
 
 use crate::responses::{Minor, responses};
 use crate::terms::{Fields, day, percent};
@@ -10,7 +10,7 @@ use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::Percent;
 use std::fmt::Write as _;
 
-/// The ops about receivables, with the fields of each.
+/// The receivable operations and the fields that each accepts.
 pub const RECEIVABLE_OPS: [(&str, &[&str]); 3] = [
     (
         "confirm_receivable",
@@ -51,7 +51,7 @@ pub const RECEIVABLE_OPS: [(&str, &[&str]); 3] = [
     ),
 ];
 
-/// One order, `op` being one of [`RECEIVABLE_OPS`].
+/// Parses one command. `op` is one of [`RECEIVABLE_OPS`].
 pub(crate) fn receivable(op: &str, json: &Json, path: &Path) -> Result<AgreementOrder, FieldError> {
     let op_fields = RECEIVABLE_OPS.iter().find(|(name, _)| *name == op).map_or(&[][..], |(_, fields)| fields);
     let known: Vec<&str> = ["op"].into_iter().chain(op_fields.iter().copied()).collect();
@@ -95,7 +95,7 @@ pub(crate) fn receivable(op: &str, json: &Json, path: &Path) -> Result<Agreement
     })
 }
 
-/// Penalty interest in per cent a year, as millionths.
+/// Parses a penalty rate in percent per year and returns it in millionths.
 fn penalty_rate(json: &Json, path: &Path) -> Result<u32, FieldError> {
     let rate = percent(json, path)?;
     let millionths = u128::from(rate.numerator()) * 10_000;
@@ -106,12 +106,13 @@ fn penalty_rate(json: &Json, path: &Path) -> Result<u32, FieldError> {
         .ok_or_else(|| path.error(format!("{rate} is too exact: penalty interest has up to four decimals")))
 }
 
-/// Penalty interest, if any was agreed.
+/// Returns the annual penalty rate, if one was agreed.
 fn annual_penalty_rate(late: LateTerms) -> Option<Percent> {
     Percent::new(u64::from(late.penalty_rate), 10_000).filter(|rate| !rate.is_zero())
 }
 
-/// What was agreed for late payment, as fields behind others; nothing where nothing was.
+/// Formats the late-payment terms as JSON fields to append after other fields. Empty if no such terms were
+/// agreed.
 fn late_fields(late: LateTerms) -> String {
     let mut fields = String::new();
     if let Some(rate) = annual_penalty_rate(late) {
@@ -123,7 +124,7 @@ fn late_fields(late: LateTerms) -> String {
     fields
 }
 
-/// What an order is called, and its fields behind the name.
+/// Writes a command's `op` name, followed by its fields.
 pub(crate) fn write_receivable(out: &mut String, debtor: AccountId, order: &ReceivableOrder) {
     let id = order.receivable_id;
     let fields = match &order.act {
@@ -157,16 +158,16 @@ fn assignment_fields(receivable: u128, debtor: AccountId, assignment: &Passing) 
 }
 
 responses! {
-    /// What somebody holds of a receivable.
+    /// One holder's share of a receivable.
     struct HoldingResponse of |holding: &Holding| {
         account_id: String,
         amount: Minor<u128>,
-        /// Who pays if the debtor does not, the one who is asked first before the others.
+        /// The accounts that are liable if the debtor does not pay, in order of recourse.
         recourse_to: Vec<String>,
         under_way: bool = holding.is_under_way,
     }
 
-    /// A part of a receivable changed hands.
+    /// An assignment of part of a receivable to another holder.
     struct AssignmentResponse of |assignment: &AssignmentView| {
         id: String,
         how: String,
@@ -189,9 +190,9 @@ responses! {
         outstanding: Minor<u128>,
         confirmed_on: String,
         due_on: String,
-        /// Per cent a year on what is late.
+        /// The rate charged on overdue amounts, in percent per year.
         penalty_rate: Option<String> [skip_serializing_if = "Option::is_none"] = annual_penalty_rate(receivable.late).map(|rate| rate.to_string()),
-        /// The loan product that takes over what is late.
+        /// The loan product that takes over overdue amounts.
         overdue_product_id: Option<String> [skip_serializing_if = "Option::is_none"]
             = (receivable.late.product_id != 0).then(|| receivable.late.product_id.to_string()),
         days_past_due: u32,

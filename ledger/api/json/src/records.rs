@@ -1,4 +1,5 @@
-//! The records of commands: accounts, transfers, changes of limits, ends of chains.
+//! Parsers for the records in commands: accounts, transfers, limit changes, and the posting or voiding of
+//! pending chains.
 
 use crate::fields::read_fields;
 use crate::{Json, Path, FieldError, integer, list, money, required, text};
@@ -9,14 +10,15 @@ use fen_book::{
 /// An event of `create_accounts`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AccountEvent {
-    /// A bare account.
+    /// An account without a limit or an opening balance.
     Plain(Account),
-    /// One with a limit, an opening balance, or both.
+    /// An account with a limit, an opening balance, or both.
     Opening(AccountOpening),
 }
 
 impl AccountEvent {
-    /// As it is sent beside others that have more than a bare account.
+    /// Converts the event to an opening, for a batch in which other events have a limit or an opening
+    /// balance.
     pub fn into_opening(self) -> AccountOpening {
         match self {
             Self::Plain(account) => AccountOpening { account, ..AccountOpening::default() },
@@ -25,7 +27,7 @@ impl AccountEvent {
     }
 }
 
-/// An event of `create_accounts`.
+/// Parses an event of `create_accounts`.
 pub fn account(json: &Json, path: &Path) -> Result<AccountEvent, FieldError> {
     let (mut opening, mut is_plain) = (AccountOpening::default(), true);
     read_fields!(json, path, {
@@ -71,7 +73,7 @@ fn opening_balance(json: &Json, path: &Path, mut opening: AccountOpening) -> Res
     Ok(opening)
 }
 
-/// An event of `create_transfers`.
+/// Parses an event of `create_transfers`.
 pub fn transfer(json: &Json, path: &Path) -> Result<Transfer, FieldError> {
     let mut transfer = Transfer::default();
     read_fields!(json, path, {
@@ -94,21 +96,21 @@ pub fn transfer(json: &Json, path: &Path) -> Result<Transfer, FieldError> {
     Ok(transfer)
 }
 
-/// An event of `set_limits`.
+/// Parses an event of `set_limits`.
 pub fn limit_change(json: &Json, path: &Path) -> Result<LimitChange, FieldError> {
     let mut change = LimitChange::default();
     read_fields!(json, path, { "account_id" => change.account_id, "limit" => change.limit, });
     Ok(change)
 }
 
-/// An event of `post_pending_chains` or `void_pending_chains`.
+/// Parses an event of `post_pending_chains` or `void_pending_chains`.
 pub fn chain_end(json: &Json, path: &Path, flags: TransferFlags) -> Result<ChainEnd, FieldError> {
     let mut end = ChainEnd { flags, ..ChainEnd::default() };
     read_fields!(json, path, { "id" => end.id, "pending_id" => end.pending_id, });
     Ok(end)
 }
 
-/// A list of names as a flag word; naming a flag twice sets it once.
+/// Parses a list of flag names into a bit set. Duplicate names are allowed.
 fn flags<F: Copy>(
     json: &Json,
     path: &Path,

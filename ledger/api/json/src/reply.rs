@@ -1,5 +1,5 @@
-//! What `exec` answers, one line each. Ids, amounts, balances and `user_data_128` are strings, because most
-//! readers of JSON would round them; every other integer is a number.
+//! Responses of `exec`, one per line. Ids, amounts, balances and `user_data_128` are strings, because most
+//! JSON parsers would round them. All other integers are numbers.
 
 use crate::responses::{Id, Minor, responses};
 use crate::{FieldError, write_text};
@@ -12,18 +12,18 @@ use fen_book::{
 use serde::Serialize;
 use std::fmt::Write as _;
 
-/// Appends formatted text; writing to a string has no way to fail.
+/// Appends formatted text. Writing to a string cannot fail.
 macro_rules! append {
     ($out:expr, $($format:tt)*) => { write!($out, $($format)*).expect("writing to a string cannot fail") };
 }
 
-/// A result as one JSON value.
+/// A result that can be written as one JSON value.
 pub trait JsonResponse {
-    /// Appends it.
+    /// Appends the JSON value to `out`.
     fn write(&self, out: &mut String);
 }
 
-/// The whole reply to a command, without its line feed.
+/// Formats the complete response to a command, without the trailing newline.
 pub fn reply<T: JsonResponse>(op: &str, results: &[T]) -> String {
     let mut out = String::with_capacity(64 + results.len() * 64);
     append!(out, "{{\"op\":\"{op}\",\"results\":[");
@@ -37,7 +37,7 @@ pub fn reply<T: JsonResponse>(op: &str, results: &[T]) -> String {
     out
 }
 
-/// The reply to a line that is no command.
+/// Formats the error response to a line that is not a valid command.
 pub fn error_reply(line: u64, error: &FieldError) -> String {
     let mut out = String::new();
     append!(out, "{{\"error\":{{\"line\":{line},\"field\":");
@@ -48,7 +48,7 @@ pub fn error_reply(line: u64, error: &FieldError) -> String {
     out
 }
 
-/// A result that is JSON already.
+/// A result that is already serialized as JSON.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Document(pub String);
 
@@ -73,7 +73,7 @@ impl JsonResponse for Timestamp {
     }
 }
 
-/// Outcomes that are a status and nothing more.
+/// Implements JSON output for outcomes that carry only a status.
 macro_rules! outcomes {
     ($($status:ty),*) => {$(
         impl JsonResponse for Outcome<$status> {
@@ -119,7 +119,7 @@ impl JsonResponse for ChainOutcome {
 }
 
 responses! {
-    /// What an account has on either side.
+    /// The debit and credit balances of an account.
     struct BalancesResponse: Copy of |balances: &Balances| {
         debits_pending: Minor<u128>,
         debits_posted: Minor<u128>,
@@ -137,7 +137,7 @@ responses! {
         ledger: u32,
         code: u16,
         flags: Vec<String> = flag_names(&AccountFlags::NAMES, |flag| account.flags.contains(flag)),
-        /// Nanoseconds since 1970
+        /// Nanoseconds since the Unix epoch
         timestamp: u64,
     }
 
@@ -156,28 +156,28 @@ responses! {
         ledger: u32,
         code: u16,
         flags: Vec<String> = flag_names(&TransferFlags::NAMES, |flag| transfer.flags.contains(flag)),
-        /// Nanoseconds since 1970
+        /// Nanoseconds since the Unix epoch
         timestamp: u64,
     }
 
-    /// A reservation that is open.
+    /// An open pending transfer.
     struct PendingResponse of |pending: &OpenPending| {
         id: Id,
         amount: Minor<u128>,
-        /// Nanoseconds since 1970; 0 for never
+        /// Nanoseconds since the Unix epoch; 0 if it never expires
         expires_at: u64,
     }
 
-    /// An account, its limit, and what is reserved on it.
+    /// An account with its limit and its open pending transfers.
     struct PositionResponse of |position: &Position| {
         account: AccountResponse,
         limit: Minor<u128>,
         pendings: Vec<PendingResponse>,
     }
 
-    /// Balances after an entry.
+    /// The balances after an entry.
     struct BalanceLineResponse of |line: &BalanceLine| {
-        /// Nanoseconds since 1970
+        /// Nanoseconds since the Unix epoch
         timestamp: u64,
         balances: BalancesResponse [flatten],
     }
@@ -187,7 +187,7 @@ fn flag_names<T: Copy>(all: &[(&'static str, T)], has: impl Fn(T) -> bool) -> Ve
     all.iter().filter(|(_, flag)| has(*flag)).map(|(name, _)| (*name).to_owned()).collect()
 }
 
-/// What the book's records are in JSON.
+/// Maps each ledger record type to its JSON representation.
 macro_rules! impl_json_response {
     ($($record:ty => $paper:ty,)*) => {$(
         impl JsonResponse for $record {
@@ -205,7 +205,7 @@ impl_json_response! {
     BalanceLine => BalanceLineResponse,
 }
 
-/// Plain data as JSON.
+/// Serializes plain data as JSON.
 pub(crate) fn to_json(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("an answer is plain data")
 }

@@ -1,5 +1,6 @@
-//! Reports in JSON, as `fen ... --json` prints them and REST answers them: the trial balance, the portfolio, statements,
-//! searches, turnover, how far day-end is, the lines of the change feed and of exports. Amounts are in minor units, as strings; dates like 2026-03-02.
+//! JSON reports, as printed by `fen ... --json` and returned by the REST API: the trial balance, the
+//! portfolio, statements, searches, turnover, day-end status, change feed lines and export rows. Amounts are
+//! strings in minor units. Dates have the form 2026-03-02.
 
 pub mod export;
 pub mod feed;
@@ -25,17 +26,17 @@ use fen_ledger::Total;
 use fen_ledger::reports::{DayEndStatus, TrialBalanceLine};
 use fen_terms::Day;
 
-/// A day of the books in writing.
+/// Formats a business date.
 pub fn date(date: BusinessDate) -> String {
     Day::from_number(date.get()).map_or_else(|| "none".to_owned(), |day| day.to_string())
 }
 
 responses! {
-    /// The accounts of one ledger and code.
+    /// Totals of the accounts with one ledger and code.
     struct TrialBalanceRow of |line: &TrialBalanceLine| {
         ledger: u32,
         code: u16,
-        /// What loan control accounts of that code are for
+        /// The role of the loan control accounts with this code
         role: Option<String>,
         accounts: u64,
         debits: Minor<Total>,
@@ -51,16 +52,16 @@ responses! {
         as_of: Option<Date> [skip_serializing_if = "Option::is_none"],
     }
 
-    /// How far day-end is: null before the first day.
+    /// Day-end progress. The fields are null before the first business day.
     struct DayEndResponse {
         business_date: Option<Date>,
         last_closed: Option<Date>,
-        /// Nanoseconds since 1970
+        /// Nanoseconds since the Unix epoch
         last_closed_at: Option<u64>,
     }
 }
 
-/// Each ledger's debits and credits, by rising ledger, as the lines are.
+/// Returns the total debits and credits of each ledger, in ascending ledger order like `lines`.
 pub fn sums(lines: &[TrialBalanceLine]) -> Vec<(u32, Total, Total)> {
     let mut sums: Vec<(u32, Total, Total)> = Vec::new();
     for line in lines {
@@ -75,12 +76,13 @@ pub fn sums(lines: &[TrialBalanceLine]) -> Vec<(u32, Total, Total)> {
     sums
 }
 
-/// The trial balance by ledger and code, and whether debits equal credits.
+/// Formats the trial balance by ledger and code, and reports whether debits equal credits.
 pub fn trial_balance(lines: &[TrialBalanceLine]) -> String {
     trial_balance_as_of(lines, None)
 }
 
-/// The same with the business date at whose end, or in whose course, the accounts stood so.
+/// Formats the trial balance with the business date that it applies to, either at the end of that day or
+/// during it.
 pub fn trial_balance_as_of(lines: &[TrialBalanceLine], as_of: Option<BusinessDate>) -> String {
     let balanced = sums(lines).iter().all(|(_, debits, credits)| debits == credits);
     to_json(&TrialBalanceResponse {
@@ -90,7 +92,7 @@ pub fn trial_balance_as_of(lines: &[TrialBalanceLine], as_of: Option<BusinessDat
     })
 }
 
-/// How far day-end is.
+/// Formats the day-end status.
 pub fn day_end_status(status: &DayEndStatus) -> String {
     to_json(&DayEndResponse {
         business_date: status.business_date.and_then(Date::of),

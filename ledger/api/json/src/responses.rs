@@ -1,7 +1,9 @@
-//! Answers as plain structs: what `fen exec`, REST and `--json` tell, what travels between nodes, and what tools read.
+//! Responses as plain structs. They are output by `fen exec`, REST and `--json`, sent between nodes, and read
+//! by tools.
 //!
-//! Each is declared once, by [`answers!`](crate::answers::answers), with its fields in their order and the book's type that it is made of. JSON
-//! both ways, the schema in the description of REST, and the conversion from that type follow from it.
+//! Each response is declared once with [`responses!`](crate::responses::responses), which lists its fields in
+//! order and the book type it is built from. The macro derives JSON serialization and deserialization, the
+//! REST API schema, and the conversion from that type.
 
 use fen_book::loan::money::Money;
 use fen_book::{AccountId, Amount, BusinessDate, Code, LedgerCode, Timestamp, TimeoutSeconds, TransferId};
@@ -13,7 +15,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Display};
 use std::str::FromStr;
 
-/// Minor units of a currency, as decimal digits in JSON: most readers would round a number.
+/// An amount in minor units. Serialized as a decimal string, because most JSON parsers would round a number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Debug)]
 pub struct Minor<T = i128>(pub T);
 
@@ -35,7 +37,7 @@ impl<'de, T: FromStr<Err: Display>> Deserialize<'de> for Minor<T> {
     }
 }
 
-/// An id of 128 bits, in decimal digits.
+/// A 128-bit id, serialized as a decimal string.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Id(pub u128);
 
@@ -51,12 +53,12 @@ impl<'de> Deserialize<'de> for Id {
     }
 }
 
-/// A date like 2026-03-02.
+/// A date, such as 2026-03-02.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Date(pub Day);
 
 impl Date {
-    /// As the book counts it; nothing where it is before the calendar.
+    /// Converts a business date. Returns `None` if it precedes the supported calendar range.
     pub fn of(date: BusinessDate) -> Option<Self> {
         Day::from_number(date.get()).map(Self)
     }
@@ -81,13 +83,14 @@ impl<'de> Deserialize<'de> for Date {
     }
 }
 
-/// How a value of the books stands in an answer.
+/// Converts a ledger value to its representation in a response.
 pub(crate) trait ToResponse<A> {
-    /// The field of the answer.
+    /// Returns the value of the response field.
     fn to_response(&self) -> A;
 }
 
-/// Each line: a type of the books, the type of the field, and how the one becomes the other.
+/// Implements the conversions. Each line gives a ledger type, the response field type and the conversion
+/// expression.
 macro_rules! impl_to_response {
     ($($type:ty as $answer:ty: |$value:ident| $made:expr;)*) => {$(
         impl ToResponse<$answer> for $type {
@@ -138,9 +141,9 @@ impl<T: ToResponse<A>, A> ToResponse<Vec<A>> for Vec<T> {
     }
 }
 
-/// What has a place in the description of REST.
+/// A type that appears in the REST API specification.
 pub trait HasSchema {
-    /// Its JSON schema, as `OpenAPI` 3.1 has it.
+    /// Returns the type's JSON schema in `OpenAPI` 3.1 form.
     fn schema() -> Value;
 }
 
@@ -195,15 +198,16 @@ impl<K, T: HasSchema> HasSchema for BTreeMap<K, T> {
     }
 }
 
-/// A field of an answer: its name, what is said of it, its schema, and how `serde` writes it.
+/// A response field: its name, description, schema and `serde` attributes.
 pub type SchemaField = (&'static str, &'static str, Value, &'static str);
 
-/// The schema of an object. Fields that may be left out are not required; those of a flattened field are its own.
+/// Builds the schema of an object. Fields that may be omitted are not required, and the fields of a flattened
+/// field are inlined.
 pub fn object(fields: impl IntoIterator<Item = SchemaField>) -> Value {
     let (mut properties, mut required) = (Map::new(), Vec::new());
     for (name, description, mut schema, serde_attributes) in fields {
         if serde_attributes.contains("flatten") {
-            // What may not be there requires nothing.
+            // An optional flattened field contributes no required fields.
             if schema["type"].is_string() {
                 required.extend(schema["required"].as_array_mut().map(std::mem::take).unwrap_or_default());
             }
@@ -221,8 +225,9 @@ pub fn object(fields: impl IntoIterator<Item = SchemaField>) -> Value {
     json!({"type": "object", "required": required, "properties": properties})
 }
 
-/// Declares answers. A field's type may be followed by how `serde` writes it, in brackets. `of |value: &Type|` names what an answer is made of:
-/// each field is the one of the same name there, or what follows its `=`.
+/// Declares response structs. A field's type may be followed by `serde` attributes in brackets.
+/// `of |value: &Type|` names the source type: each field is converted from the source field of the same name,
+/// or from the expression after its `=`.
 macro_rules! responses {
     ($($(#[doc = $about:literal])+ struct $name:ident $(: $($more:ident),+)? $(of |$one:ident: &$value:ty|)? { $($body:tt)* })*) => {
         $($crate::responses::responses! {
@@ -284,18 +289,18 @@ mod tests {
     use super::*;
 
     responses! {
-        /// One of two kinds of field.
+        /// A struct to flatten into another.
         struct Inner of |money: &Money| {
             amount: Minor = money.to_response(),
         }
 
-        /// Made of what has the same fields.
+        /// A struct converted from a type with the same fields.
         struct Converted of |found: &fen_book::Outcome<bool>| {
             timestamp: u64,
             status: String = format!("{}!", found.status),
         }
 
-        /// All kinds of field.
+        /// A struct with every kind of field.
         struct Outer {
             /// What it is.
             id: String,

@@ -1,7 +1,8 @@
-//! Loan terms in JSON: the edge between the names that people write and the types that reckon.
+//! Loan terms in JSON: converts the names that users write to the types used in calculations.
 //!
-//! Money is in major units with the currency's decimals, rates are per cent; both are strings, so that no reader on
-//! the way turns them into floats. A JSON number is taken too, in the digits that it was written with.
+//! Money is in major units with the currency's decimal places, and rates are in percent. Both are strings, so
+//! that no intermediate parser converts them to floats. A JSON number is also accepted and is parsed from its
+//! literal digits.
 
 use crate::fields::parse_each;
 use crate::{Json, Path, FieldError, integer, object, text, unknown_field};
@@ -12,7 +13,7 @@ use fen_terms::{
 };
 use std::borrow::Cow;
 
-/// Every field that terms have.
+/// All fields of loan terms.
 const FIELDS: [&str; 20] = [
     "principal",
     "currency",
@@ -36,7 +37,7 @@ const FIELDS: [&str; 20] = [
     "fees",
 ];
 
-/// The terms that an object states, and the currency that its money is in.
+/// Parses loan terms from an object. Also returns the currency of their amounts.
 pub fn terms(json: &Json) -> Result<(Terms, Currency), FieldError> {
     let fields = Fields::of(json, &Path::Root, &FIELDS)?;
     let currency = fields.required("currency", currency)?;
@@ -65,7 +66,7 @@ pub fn terms(json: &Json) -> Result<(Terms, Currency), FieldError> {
     Ok((terms, currency))
 }
 
-/// The terms that a product, or a loan of it, may state, by the same names.
+/// The terms that a product or one of its loans may specify, under the same field names.
 pub const PRODUCT_TERM_FIELDS: [&str; 15] = [
     "annual_rate",
     "daily_rate",
@@ -84,8 +85,8 @@ pub const PRODUCT_TERM_FIELDS: [&str; 15] = [
     "later_draws",
 ];
 
-/// What of [`STATED`] an object states. Money is in minor units here; an amount with a point in it can only be meant
-/// in major units, and is taken so where the currency is known.
+/// Parses the fields of [`PRODUCT_TERM_FIELDS`] that an object specifies. Money is in minor units here. An
+/// amount with a decimal point can only mean major units, and is parsed that way if the currency is known.
 pub fn specified_terms(fields: &Fields, currency: Option<Currency>) -> Result<SpecifiedTerms, FieldError> {
     let rate = if fields.has("annual_rate") || fields.has("daily_rate") { Some(rate(fields)?) } else { None };
     Ok(SpecifiedTerms {
@@ -115,14 +116,14 @@ fn minor_money(json: &Json, at: &Path, currency: Option<Currency>) -> Result<Mon
     }
 }
 
-/// The fields of one object, all of them known.
+/// The fields of one object, checked to contain no unknown name.
 pub struct Fields<'j, 'a> {
     fields: &'j [(Cow<'a, str>, Json<'a>)],
     path: &'j Path<'j>,
 }
 
 impl<'j, 'a> Fields<'j, 'a> {
-    /// The fields of `json`, which must be among `known`.
+    /// Returns the fields of `json`, which must all be in `known`.
     pub fn of(json: &'j Json<'a>, path: &'j Path<'j>, known: &[&str]) -> Result<Self, FieldError> {
         let fields = object(json, path)?;
         match fields.iter().find(|(name, _)| !known.contains(&name.as_ref())) {
@@ -131,17 +132,17 @@ impl<'j, 'a> Fields<'j, 'a> {
         }
     }
 
-    /// Whether a field is there; `null` is as good as absent.
+    /// Returns whether a field is present. `null` counts as absent.
     pub fn has(&self, name: &str) -> bool {
         self.fields.iter().any(|(field, json)| field == name && *json != Json::Null)
     }
 
-    /// Where a field stands, whether it is there or not.
+    /// Returns the path of a field, whether or not it is present.
     pub fn path_of<'p>(&'p self, name: &'p str) -> Path<'p> {
         self.path.field(name)
     }
 
-    /// A field that may be absent; `null` is as good as absent.
+    /// Parses an optional field. `null` counts as absent.
     pub fn optional<T>(
         &self,
         name: &str,
@@ -151,7 +152,7 @@ impl<'j, 'a> Fields<'j, 'a> {
         field.map(|(_, json)| read(json, &self.path.field(name))).transpose()
     }
 
-    /// A field that must be there.
+    /// Parses a required field.
     pub fn required<T>(
         &self,
         name: &str,
@@ -161,7 +162,7 @@ impl<'j, 'a> Fields<'j, 'a> {
     }
 }
 
-/// Reads one of the choices that a type knows by name.
+/// Defines a parser for each enum whose variants are selected by name.
 macro_rules! choices {
     ($($function:ident($choice:ty);)*) => {
         $(pub(crate) fn $function(json: &Json, at: &Path) -> Result<$choice, FieldError> {
@@ -185,7 +186,7 @@ choices! {
     later_draws(LaterDraws);
 }
 
-/// A day count, by its own or another common name.
+/// Parses a day count convention from its canonical name or a common alias.
 fn day_count(json: &Json, at: &Path) -> Result<DayCount, FieldError> {
     DayCount::from_common_name(text(json, at)?).ok_or_else(|| {
         let known: Vec<&str> = DayCount::ALL.iter().map(|choice| choice.name()).collect();
@@ -193,7 +194,7 @@ fn day_count(json: &Json, at: &Path) -> Result<DayCount, FieldError> {
     })
 }
 
-/// The digits of a figure, be it a string or a number.
+/// Returns the digits of a decimal value, given as either a string or a number.
 pub(crate) fn decimal_digits<'j>(json: &'j Json<'_>, at: &Path, example: &str) -> Result<&'j str, FieldError> {
     match json {
         Json::Text(text) => Ok(text),
@@ -220,7 +221,7 @@ pub(crate) fn money(json: &Json, at: &Path, currency: Currency) -> Result<Money,
     })
 }
 
-/// A percentage.
+/// Parses a percentage.
 pub fn percent(json: &Json, at: &Path) -> Result<Percent, FieldError> {
     let digits = decimal_digits(json, at, "\"7.2\"")?;
     Percent::parse(digits).ok_or_else(|| {
@@ -228,7 +229,7 @@ pub fn percent(json: &Json, at: &Path) -> Result<Percent, FieldError> {
     })
 }
 
-/// A date.
+/// Parses a date.
 pub fn day(json: &Json, at: &Path) -> Result<Day, FieldError> {
     let date = text(json, at)?;
     Day::parse(date).ok_or_else(|| {
@@ -236,7 +237,7 @@ pub fn day(json: &Json, at: &Path) -> Result<Day, FieldError> {
     })
 }
 
-/// A day on which something is booked: business dates begin where stamps do.
+/// Parses a booking date. Business dates start at the same epoch as timestamps.
 pub fn booking_date(json: &Json, at: &Path) -> Result<Day, FieldError> {
     let day = day(json, at)?;
     if day.number() > 0 {
@@ -264,7 +265,7 @@ fn timing(fields: &Fields) -> Result<Timing, FieldError> {
         let period = period.ok_or_else(|| fields.path.field("period").error("is missing"))?;
         return Ok(Timing::Regular { periods, period, first_due_on: fields.optional("first_due_on", day)? });
     };
-    // Both may be stated beside due_dates, which say them already, as long as they say the same.
+    // `due_dates` implies `periods` and `first_due_on`. Both may still be specified if they agree with it.
     let matches_due_dates = |periods: u16| usize::from(periods) == due_dates.len();
     if !fields.optional("periods", integer)?.is_none_or(matches_due_dates) {
         return Err(fields
@@ -311,7 +312,7 @@ fn grace(json: &Json, at: &Path) -> Result<Grace, FieldError> {
     })
 }
 
-/// A list of amounts with their days.
+/// Parses a list of dated amounts.
 fn dated_amounts<T>(
     json: &Json,
     at: &Path,

@@ -1,7 +1,8 @@
-//! What the books hold, by what a chart of accounts places: account codes, and loans' control accounts by role and product.
+//! Ledger balances, grouped by the keys that a chart of accounts maps: account codes, and loan control
+//! accounts by role and product.
 //!
-//! Sums by code come from the trial balance, of any day. Where a chart tells products of a role apart, the control accounts of
-//! that role are read one by one: there is one for each product.
+//! Totals by code come from the trial balance of any day. If the chart splits a role by product, the control
+//! accounts of that role (one per product) are read individually.
 
 use crate::error::AccountingError;
 use crate::internal;
@@ -14,28 +15,29 @@ use fen_ledger::search::{Bounds, FOUND_MAX};
 use fen_ledger::{AccountSearch, Direction, Period, StatementQuery};
 use fen_terms::Day;
 
-/// What gives an account its place in a chart.
+/// The key that maps a ledger account to an account of the chart.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum BalanceSource {
     /// The account's code.
     Code(u16),
-    /// A control account of loans.
+    /// A loan control account.
     Loans {
-        /// What it is for.
+        /// The control account's role.
         role: Role,
-        /// The part of its id that names the product; `None` for those of all products together.
+        /// The part of the account id that identifies the product; `None` for all products combined.
         product: Option<u64>,
     },
 }
 
 impl BalanceSource {
-    /// What an account is placed by. One that took the other side of a control account has the place of that.
+    /// Returns the mapping key of an account. A closing account has the key of the control account that it
+    /// offsets.
     pub fn of(account: &Account) -> Self {
         let (id, code) = internal::offset_control_account(account).unwrap_or((account.id, account.code.get()));
         Self::from_control_id(id).filter(|_| Self::role(code).is_some()).unwrap_or(Self::Code(code))
     }
 
-    /// Of what would be a control account by its id.
+    /// Returns the key for an id that has the form of a control account id.
     fn from_control_id(id: AccountId) -> Option<Self> {
         let [role, product @ ..] = u64::try_from(id.get() & u128::from(u64::MAX)).ok()?.to_le_bytes();
         let role = Role::ALL.iter().find(|candidate| candidate.number() == role)?;
@@ -44,32 +46,33 @@ impl BalanceSource {
         is_internal.then_some(Self::Loans { role: *role, product: Some(product) })
     }
 
-    /// The role of control accounts with this code.
+    /// Returns the role of control accounts with this code.
     pub fn role(code: u16) -> Option<Role> {
         let number = code.checked_sub(CONTROL_CODE)?;
         Role::ALL.iter().find(|role| u16::from(role.number()) == number).copied()
     }
 }
 
-/// What accounts of one kind come to.
+/// The totals of the accounts that share a mapping key.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SourceBalance {
-    /// The currency, or another asset, by its number.
+    /// The numeric code of the currency or other asset.
     pub ledger: u32,
-    /// What places them.
+    /// The mapping key.
     pub source: BalanceSource,
-    /// How many they are.
+    /// The number of accounts.
     pub accounts: u64,
-    /// What was debited and credited.
+    /// Total debits and credits.
     pub sum: DebitsAndCredits,
-    /// What accounts with more debits have more, and what those with more credits have.
+    /// The sum of all net debit balances and the sum of all net credit balances.
     pub balances: DebitsAndCredits,
 }
 
-/// All that the books held at the end of a business date, or hold now. `splits` says of which roles products are told apart.
+/// Returns all balances at the end of a business date, or the current balances. `splits` selects the roles
+/// that are split by product.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// May return any [`AccountingError`].
 pub fn source_balances(
     books: &dyn Connection,
     as_of: Option<BusinessDate>,
@@ -108,15 +111,15 @@ fn account_balances(account: &Account) -> Balances {
     }
 }
 
-/// What was posted to an account.
+/// Returns the posted debits and credits of an account.
 pub fn posted(balances: &Balances) -> DebitsAndCredits {
     DebitsAndCredits::of(balances.debits_posted, balances.credits_posted)
 }
 
-/// Every account of a code in a ledger, in the order of opening.
+/// Returns all accounts with a given code in a ledger, in the order they were opened.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// May return any [`AccountingError`].
 pub fn accounts(books: &dyn Connection, ledger: u32, code: u16) -> Result<Vec<Account>, AccountingError> {
     let (mut all, mut after) = (Vec::new(), None);
     loop {
@@ -129,10 +132,10 @@ pub fn accounts(books: &dyn Connection, ledger: u32, code: u16) -> Result<Vec<Ac
     }
 }
 
-/// A page of them, and the cursor of the next.
+/// Returns one page of the accounts with a given code, and the cursor of the next page.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// May return any [`AccountingError`].
 pub fn accounts_page(
     books: &dyn Connection,
     ledger: u32,
@@ -148,10 +151,11 @@ pub fn accounts_page(
     Ok(books.find_accounts(search, Period::All, after)?)
 }
 
-/// What an account had before the first of some business dates, or before all, and at the end of the last one.
+/// Returns an account's opening and closing balances for a range of business dates. Without `first`, the
+/// range starts at the beginning of history.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// May return any [`AccountingError`].
 pub fn opening_and_closing(
     books: &dyn Connection,
     account_id: AccountId,
@@ -176,7 +180,7 @@ pub fn opening_and_closing(
     Ok((statement.opening.ok_or_else(corruption_error)?, statement.closing.ok_or_else(corruption_error)?))
 }
 
-/// Whether a record posts something.
+/// Returns whether a transfer record changes posted balances.
 pub(crate) fn is_posting(transfer: &Transfer) -> bool {
     let non_posting = TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER).with(TransferFlags::EXPIRY);
     !transfer.flags.intersects(non_posting)

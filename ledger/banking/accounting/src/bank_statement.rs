@@ -1,8 +1,8 @@
-//! Another bank's statement of an account, in ISO 20022 (`camt.053`) or SWIFT's MT940.
+//! Parses account statements from other banks, in ISO 20022 (`camt.053`) or SWIFT MT940 format.
 //!
-//! An entry says what it did to the account as the other bank keeps it: a credit is money that came in. What is only announced
-//! or pending there is no entry, and neither is what an interim report tells (MT942, `camt.052`, `camt.054`), which the statement
-//! of the day tells again: it is left out, and named.
+//! Entries are signed from the other bank's point of view: a credit is an incoming amount. Expected and
+//! pending items do not count as entries. Neither do items in interim reports (MT942, `camt.052`,
+//! `camt.054`), because the end-of-day statement repeats them. Such items are skipped and listed separately.
 
 mod camt;
 mod mt940;
@@ -13,27 +13,27 @@ use std::collections::HashSet;
 use std::fmt;
 use std::io::Read as _;
 
-/// An entry of the other bank's.
+/// An entry on the other bank's statement.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BankEntry {
-    /// When it was booked there.
+    /// Booking date at the other bank.
     pub booked_on: Day,
-    /// What it did to the account, in minor units: above zero is a credit.
+    /// Signed amount in minor units. Positive is a credit.
     pub amount: i128,
-    /// By what references either bank may know it.
+    /// References by which either bank may identify the entry.
     pub references: Vec<String>,
-    /// What is written with it.
+    /// Narrative text.
     pub text: String,
-    /// What it sums up, where the other bank booked several payments as one.
+    /// The individual payments, if the other bank booked several as one batch entry.
     pub parts: Vec<BankEntry>,
 }
 
-/// Why an entry of a file is none of the account's.
+/// The reason why an item in the file does not count as booked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum NotBooked {
-    /// It is expected, pending or for information only.
+    /// The item is expected, pending or informational.
     Expected,
-    /// It stands in an interim report.
+    /// The item appears in an interim report.
     Interim,
 }
 
@@ -46,43 +46,44 @@ impl fmt::Display for NotBooked {
     }
 }
 
-/// A statement of the other bank's, or one page of it.
+/// A statement from the other bank, or one page of a statement.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct BankStatement {
-    /// The account, as the other bank names it.
+    /// The other bank's identifier for the account.
     pub account: String,
-    /// Its currency.
+    /// The account's currency.
     pub currency: Option<Currency>,
-    /// What it had before, with the day that is stated for it.
+    /// Opening balance and its date.
     pub opening: Option<(Day, i128)>,
-    /// What it had behind the last entry.
+    /// Closing balance and its date.
     pub closing: Option<(Day, i128)>,
-    /// Whether another page follows, so that the closing balance is not the last.
+    /// Whether another page follows, in which case the closing balance is intermediate.
     pub has_next_page: bool,
-    /// Whether it ends before its closing balance, as a download does that was interrupted.
+    /// Whether the statement ends before its closing balance, for example after an interrupted download.
     pub is_truncated: bool,
-    /// In the order of the file.
+    /// Booked entries, in file order.
     pub entries: Vec<BankEntry>,
-    /// What stands in the file and is not booked there.
+    /// Items in the file that the other bank has not booked.
     pub skipped: Vec<(NotBooked, BankEntry)>,
 }
 
 impl BankStatement {
-    /// Whether the entries lead from the first balance to the last; a statement that was cut or changed does not add up.
+    /// Returns whether the opening balance plus the entries equals the closing balance. A truncated or
+    /// altered statement fails this check.
     fn adds_up(&self) -> bool {
         let (Some((_, opening)), Some((_, closing))) = (self.opening, self.closing) else { return true };
         self.entries.iter().try_fold(opening, |sum, entry| sum.checked_add(entry.amount)) == Some(closing)
     }
 
-    /// Whether it is of the account that somebody calls so: however it is spaced, with or without the bank's own code before it and
-    /// the currency behind it.
+    /// Returns whether the statement belongs to the account `name`. Ignores spacing, a bank code prefix and a
+    /// currency suffix.
     pub fn belongs_to(&self, name: &str) -> bool {
         let (normalized, requested) = (normalize_account(&self.account), normalize_account(name));
         let without_bank = self.account.rsplit('/').next().map(normalize_account);
         !requested.is_empty() && (normalized == requested || without_bank.as_ref() == Some(&requested))
     }
 
-    /// What it says without any entry having been booked: nothing but an interim report.
+    /// Returns whether this is only an interim report, with no booked entries.
     fn is_interim(&self) -> bool {
         self.entries.is_empty()
             && self.closing.is_none()
@@ -90,7 +91,8 @@ impl BankStatement {
     }
 }
 
-/// Letters and digits of an account's name, without a currency behind its digits.
+/// Reduces an account identifier to its alphanumeric characters and strips a currency code that follows the
+/// digits.
 fn normalize_account(name: &str) -> String {
     let normalized: String =
         name.chars().filter(char::is_ascii_alphanumeric).map(|ch| ch.to_ascii_uppercase()).collect();
@@ -100,7 +102,8 @@ fn normalize_account(name: &str) -> String {
     if has_currency { number.to_owned() } else { normalized }
 }
 
-/// The balance behind all of some statements of one account. Of several for the last day it is the one with which no other begins.
+/// Returns the final closing balance among statements of one account. If several close on the last day, picks
+/// the balance that no other statement opens with.
 pub fn last_balance(statements: &[BankStatement]) -> Option<(Day, i128)> {
     let closing = |statement: &BankStatement| statement.closing;
     let day = statements.iter().filter_map(closing).map(|(day, _)| day).max()?;
@@ -122,16 +125,17 @@ pub fn last_balance(statements: &[BankStatement]) -> Option<(Day, i128)> {
     last.or(final_pages.clone().next_back()).or(on_last_day.last()).and_then(|statement| closing(statement))
 }
 
-/// What lacks in some statements of one account.
+/// A gap in a set of statements for one account.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MissingPart {
-    /// The end of the statement that begins with this balance.
+    /// The statement with this opening balance is truncated.
     End((Day, i128)),
-    /// What lies between the closing balance of one statement and the opening balance of another.
+    /// Entries are missing between one statement's closing balance and another's opening balance.
     Between((Day, i128), (Day, i128)),
 }
 
-/// What lacks in some statements of one account, in whatever order they are: each begins with what another ends with.
+/// Finds the gaps in statements of one account, given in any order. Each statement should open with the
+/// closing balance of another.
 pub fn missing_parts(statements: &[BankStatement]) -> Vec<MissingPart> {
     let truncated = statements.iter().filter(|statement| statement.is_truncated);
     let mut missing: Vec<MissingPart> =
@@ -150,7 +154,7 @@ pub fn missing_parts(statements: &[BankStatement]) -> Vec<MissingPart> {
         if others().any(|closing| closing.1 == opening.1) {
             continue;
         }
-        // An opening balance may bear the day before, or its own.
+        // An opening balance may be dated either the previous day or the statement day.
         let until = statement.closing.map_or(opening.0, |(day, _)| day);
         if let Some(before) = others().filter(|closing| closing.0 <= until).max_by_key(|(day, _)| *day) {
             gaps.push((before, opening));
@@ -162,10 +166,10 @@ pub fn missing_parts(statements: &[BankStatement]) -> Vec<MissingPart> {
     missing
 }
 
-/// The statements of a file, in its order.
+/// Parses the statements in a file, in file order.
 ///
 /// # Errors
-/// In words, with the place in the file.
+/// Returns an error message that includes the position in the file.
 pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, String> {
     if let Some(kind) = NotTextError::of(bytes) {
         return Err(kind.to_string());
@@ -198,7 +202,7 @@ pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, String> {
     }
 }
 
-/// Whether a file is XML or has fields of SWIFT, so that it is no CSV, whatever is wrong with it.
+/// Returns whether a file is XML or contains SWIFT fields, and so is not CSV even if it is malformed.
 pub fn has_known_format(bytes: &[u8]) -> bool {
     let text = text(bytes).unwrap_or_default();
     let content =
@@ -206,7 +210,8 @@ pub fn has_known_format(bytes: &[u8]) -> bool {
     content.starts_with('<') || mt940::is_message(content)
 }
 
-/// The letters of a file. Its amounts and references are ASCII in any encoding, so a letter that cannot be read costs only itself.
+/// Decodes a file. Amounts and references are ASCII in every encoding, so an undecodable character affects
+/// nothing but itself.
 fn text(bytes: &[u8]) -> Result<String, String> {
     let decode_as = |encoding| {
         let mut text = String::new();
@@ -228,7 +233,7 @@ fn text(bytes: &[u8]) -> Result<String, String> {
     }
 }
 
-/// An amount as statements write it, in minor units; a minus before it turns its direction.
+/// Parses a statement amount into minor units. A leading minus reverses the direction.
 fn amount(text: &str, currency: Option<Currency>) -> Result<i128, String> {
     let decimals = currency.map_or(2, Currency::decimals);
     let (sign, digits) = text.trim().strip_prefix('-').map_or((1, text.trim()), |rest| (-1, rest));

@@ -1,22 +1,22 @@
-//! Business years: twelve months that begin in whichever month the chart of accounts says.
+//! Fiscal years: twelve months that start in the month set by the chart of accounts.
 
 use crate::error::AccountingError;
 use fen_terms::Day;
 
-/// The days whose result is closed together.
+/// The period covered by one year-end close.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BusinessYear {
-    /// The first.
+    /// The first day.
     pub first: Day,
-    /// The last.
+    /// The last day.
     pub last: Day,
 }
 
 impl BusinessYear {
-    /// The year that begins in a month of a calendar year, from 1.
+    /// Returns the fiscal year that starts in month `start_month` (1-based) of the calendar year `year`.
     ///
     /// # Errors
-    /// Where the calendar has no such year.
+    /// Returns an error if the year is outside the calendar's range.
     pub fn of(year: i32, start_month: u32) -> Result<Self, AccountingError> {
         let first = Day::from_ymd(year, start_month, 1);
         let last = first.and_then(|first| first.plus_months(12)).and_then(|next| next.plus_days(-1));
@@ -26,20 +26,20 @@ impl BusinessYear {
         })
     }
 
-    /// The year that has a day, where years begin in a month.
+    /// Returns the fiscal year that contains `day`, for years that start in month `start_month`.
     pub fn containing(day: Day, start_month: u32) -> Self {
         let (year, month, _) = day.ymd();
         let year = if month < start_month { year.saturating_sub(1) } else { year };
         Self::of(year, start_month).unwrap_or(Self { first: day, last: day })
     }
 
-    /// The calendar year that it is, if it is one.
+    /// Returns the calendar year, if the fiscal year coincides with one.
     pub fn calendar_year(self) -> Option<i32> {
         let year = self.first.ymd().0;
         (Self::of(year, 1).ok()? == self).then_some(year)
     }
 
-    /// What stands for it in the ids of transfers, for ever.
+    /// Returns the bytes that identify the year in transfer ids. The encoding must never change.
     pub(crate) fn key(self) -> Vec<u8> {
         match self.calendar_year() {
             Some(year) => year.to_le_bytes().to_vec(),

@@ -1,9 +1,10 @@
-//! The chart of accounts: which account code, loan product and control role stands under which of the bank's own account
+//! The chart of accounts: maps account codes, loan products and control roles to the bank's own account
 //! numbers.
 //!
-//! A chart is a file, TOML or CSV. **Everything has exactly one place**: what has two is a fault of the file, what has none is
-//! found when the file is held against the books ([`Chart::missing`]). A role with stated `products` goes before the same role
-//! without: that one takes all others.
+//! A chart is a TOML or CSV file. **Everything maps to exactly one chart account.** A duplicate mapping is an
+//! error in the file. A missing one is found by checking the file against the ledger ([`Chart::missing`]). A
+//! role with explicit `products` takes precedence over the same role without them, which covers all other
+//! products.
 
 mod check;
 mod read;
@@ -19,27 +20,27 @@ use fen_book::receivables::DISCOUNT_INCOME_CODE;
 use fen_terms::Currency;
 use std::collections::BTreeMap;
 
-/// What an account of the chart is.
+/// The type of a chart account.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum AccountKind {
-    /// What the bank owns.
+    /// Resources that the bank owns.
     Asset,
-    /// What it owes.
+    /// Amounts that the bank owes.
     Liability,
-    /// What is its owners'.
+    /// The owners' share.
     Equity,
-    /// What it earns.
+    /// The bank's earnings.
     Income,
-    /// What it spends.
+    /// The bank's costs.
     Expense,
 }
 
 impl AccountKind {
-    /// All, in the order of the statements.
+    /// All kinds, in the order of the financial statements.
     pub const ALL: [Self; 5] = [Self::Asset, Self::Liability, Self::Equity, Self::Income, Self::Expense];
 
-    /// As it is written in files.
+    /// Returns the name used in files.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Asset => "asset",
@@ -50,7 +51,8 @@ impl AccountKind {
         }
     }
 
-    /// Whether it ends with its year, and is none of the balance sheet's.
+    /// Returns whether this is an income statement account, which is closed at year end and is not on the
+    /// balance sheet.
     pub const fn is_profit_and_loss(self) -> bool {
         match self {
             Self::Income | Self::Expense => true,
@@ -58,7 +60,7 @@ impl AccountKind {
         }
     }
 
-    /// Whether its balance is what debits are more.
+    /// Returns whether the normal balance is a debit.
     pub const fn is_debit(self) -> bool {
         match self {
             Self::Asset | Self::Expense => true,
@@ -66,7 +68,7 @@ impl AccountKind {
         }
     }
 
-    /// What a control account is by nature.
+    /// Returns the natural kind of a control account.
     pub const fn for_role(role: Role) -> Self {
         match role {
             Role::Principal
@@ -95,64 +97,65 @@ impl AccountKind {
     }
 }
 
-/// An account of the chart.
+/// An account in the chart.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ChartAccount {
-    /// The bank's own number; a text, for it may begin with zeros or have points.
+    /// The bank's own account number. A string, because it may have leading zeros or dots.
     pub number: String,
-    /// What it is called.
+    /// The account name.
     pub name: String,
-    /// What it is.
+    /// The account type.
     pub kind: AccountKind,
-    /// Whose it is; empty for a bank without branches.
+    /// The owning branch. Empty if the bank has no branches.
     pub branch: String,
-    /// Accounts with these codes stand here.
+    /// Ledger account codes that map to this account.
     pub codes: Vec<u16>,
-    /// So do loans' control accounts with these roles,
+    /// Roles of the loan control accounts that map to this account.
     pub roles: Vec<Role>,
-    /// of these products, or of all that have no other place.
+    /// The products to which `roles` applies. If empty, all products that are not mapped elsewhere.
     pub products: Vec<u128>,
-    /// The number under which the balance sheet shows accounts that stand on the other side, such as overdrawn ones of customers:
-    /// claims and debts of different customers are not set off against each other.
+    /// The account number under which the balance sheet reports balances on the opposite side, such as
+    /// overdrawn customer accounts. Receivables from one customer are not offset against liabilities to
+    /// another.
     pub overdrawn: Option<String>,
-    /// Where it stands in the file; 0 for one that the balance sheet adds.
+    /// Line number in the file, or 0 for an account generated for the balance sheet.
     pub line: usize,
 }
 
 impl ChartAccount {
-    /// Number and name, as people read them; with the branch, if there is one.
+    /// Returns the number and name for display, with the branch if there is one.
     pub fn title(&self) -> String {
         let branch = if self.branch.is_empty() { String::new() } else { format!(" ({})", self.branch) };
         format!("{} {}{branch}", self.number, self.name)
     }
 }
 
-/// See the module.
+/// A chart of accounts. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Chart {
-    /// What it is called.
+    /// The name of the chart.
     pub name: String,
-    /// The bank's own currency.
+    /// The bank's base currency.
     pub currency: Currency,
-    /// The number of the account that takes the year's result.
+    /// Number of the account that receives the year's profit or loss.
     pub retained_earnings: String,
-    /// The number of the account through which branches owe each other.
+    /// Number of the inter-branch account.
     pub between_branches: Option<String>,
-    /// The month in which the business year begins, from 1.
+    /// The first month of the fiscal year, 1-based.
     pub year_begins: u32,
-    /// Its accounts, in the order of the file.
+    /// The accounts, in file order.
     pub accounts: Vec<ChartAccount>,
     codes: BTreeMap<u16, usize>,
     roles: BTreeMap<(Role, Option<u64>), usize>,
-    /// By place, where accounts stand that are on the other side.
+    /// Maps an account's index to the index of the account that reports its opposite-side balances.
     overdrawn: BTreeMap<usize, usize>,
 }
 
 impl Chart {
-    /// Where something stands: an index of [`Chart::accounts`].
+    /// Returns the index in [`Chart::accounts`] that `source` maps to.
     pub fn index_of(&self, source: BalanceSource) -> Option<usize> {
         match source {
-            // A chart of before there were such accounts has them among other interest.
+            // Charts that predate discount income accounts report them with other interest income.
             BalanceSource::Code(DISCOUNT_INCOME_CODE) => (self.codes.get(&DISCOUNT_INCOME_CODE))
                 .or_else(|| self.codes.get(&DepositRole::InterestIncome.code()))
                 .or_else(|| self.roles.get(&(Role::InterestIncome, None))),
@@ -164,7 +167,8 @@ impl Chart {
         .copied()
     }
 
-    /// Where accounts with a code stand in the balance sheet whose balance is on a side; the bank's own have one place.
+    /// Returns the index of the balance sheet account for a source whose balance is on `side`. The bank's own
+    /// accounts map to the same index on either side.
     pub fn index_of_balance(&self, source: BalanceSource, side: PostingSide) -> Option<usize> {
         let index_of = self.index_of(source)?;
         let is_debit = self.accounts[index_of].kind.is_debit();
@@ -173,8 +177,8 @@ impl Chart {
         self.overdrawn.get(&index_of).copied().filter(|_| is_overdrawn).or(Some(index_of))
     }
 
-    /// Gives each account of the chart whose accounts in the books may stand on the other side a place for them: the one that it
-    /// names, or for what the bank owes one of its own.
+    /// Assigns an account for opposite-side balances to each chart account that may have them: the one it
+    /// names or, for a liability, a generated one.
     fn map_overdrawn(&mut self) -> Vec<String> {
         let mut errors = Vec::new();
         for index_of in 0..self.accounts.len() {
@@ -210,23 +214,23 @@ impl Chart {
         errors
     }
 
-    /// Whether products of a role stand in several places.
+    /// Returns whether a role is split across several accounts by product.
     pub fn splits_by_product(&self, role: Role) -> bool {
         self.roles.keys().any(|(known, product)| *known == role && product.is_some())
     }
 
-    /// The accounts with a number, of all branches.
+    /// Returns the accounts with this number in all branches.
     pub fn with_number<'a>(&'a self, number: &'a str) -> impl Iterator<Item = (usize, &'a ChartAccount)> {
         self.accounts.iter().enumerate().filter(move |(_, account)| account.number == number)
     }
 
-    /// The code of the accounts in the books that take the year's result.
+    /// Returns the code of the ledger accounts that hold retained earnings.
     pub fn retained_code(&self) -> u16 {
         let code = self.with_number(&self.retained_earnings).find_map(|(_, account)| account.codes.first());
         *code.expect("a chart is read only if its retained earnings have a code")
     }
 
-    /// Gives each code, role and product its place; tells what has two.
+    /// Indexes each code, role and product. Returns an error message for each duplicate mapping.
     fn build_index(&mut self) -> Vec<String> {
         let mut errors = Vec::new();
         let mut report_duplicate = |subject: String, one: usize, other: usize| {

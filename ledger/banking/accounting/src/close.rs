@@ -1,16 +1,18 @@
-//! The end of a business year: what income and expense came to goes to retained earnings.
+//! Year-end close: transfers the net of income and expense to retained earnings.
 //!
-//! Each account of income and expense is brought to what it had when the year began, by one ordinary transfer of the code
-//! [`own::CLOSING`]. Its id follows from the year and the account, so a close that was broken off goes on, and one that was done is
-//! not done again. What was entered late for a closed year ([`late`](crate::late)) is taken by closing it once more: by a transfer
-//! of its own. Control accounts of loans and deposits are moved by the book alone: each gets an account beside it, which has the
-//! same place in the chart and takes the other side.
+//! Each income and expense account is reset to its balance at the start of the year by one ordinary transfer
+//! with code [`internal::CLOSING`]. The transfer id is derived from the year and the account, so an
+//! interrupted close resumes and a completed close is not repeated. Entries backdated into a closed year
+//! ([`late`](crate::late)) are picked up by closing the year again, which posts a separate transfer. Only the
+//! book itself may post to loan and deposit control accounts, so each gets a contra account that maps to the
+//! same chart account and takes the offsetting entry.
 //!
-//! What was earned in a foreign currency joins the bank's position in it, and its value at the rates of its days goes to retained
-//! earnings in the bank's own currency.
+//! A result in a foreign currency is added to the bank's position in that currency. Its value at the daily
+//! rates goes to retained earnings in the base currency.
 //!
-//! **Invariants.** A year is closed by what counts on its days, whatever was closed before it, and only when its last day is closed.
-//! Its income statement stays. A year begins with the first day of any month, and is as long as it says.
+//! **Invariants.** A close covers the entries effective within the year, regardless of earlier closes, and
+//! requires the year's last day to be closed. It does not change the year's income statement. A year starts
+//! on the first day of any month and has the length that it specifies.
 
 use crate::foreign_currency;
 use crate::business_year::BusinessYear;
@@ -29,55 +31,56 @@ use fen_book::{
 use fen_connection::Connection;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// An account that is closed.
+/// The closing entry for one account.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ClosingLine {
-    /// The account of income or expense.
+    /// The income or expense account.
     pub account: AccountId,
-    /// Its place in the chart.
+    /// Its index in the chart.
     pub chart_index: usize,
     /// Its ledger.
     pub ledger: u32,
-    /// The side on which the year left it.
+    /// The side of its net balance for the year.
     pub side: PostingSide,
-    /// How much.
+    /// The net amount.
     pub amount: u128,
-    /// The transfer that takes it away.
+    /// The transfer that clears the balance.
     pub transfer: TransferId,
 }
 
-/// All that closes a year.
+/// The complete plan for a year-end close.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Closing {
-    /// The year.
+    /// The fiscal year.
     pub year: BusinessYear,
-    /// What is closed.
+    /// The closing entries.
     pub lines: Vec<ClosingLine>,
-    /// The result in each ledger: credit is a profit.
+    /// The result per ledger. A credit is a profit.
     pub results: BTreeMap<u32, DebitsAndCredits>,
-    /// Accounts that are opened, unless they are there.
+    /// Accounts to create if they do not exist.
     pub open: Vec<Account>,
-    /// What is posted, and what was when the year was closed before.
+    /// Transfers to post, along with those posted by earlier closes of the year.
     pub transfers: Vec<Transfer>,
-    /// Ledgers of which something is closed now.
+    /// Ledgers in which this close posts new entries.
     changed_ledgers: BTreeSet<u32>,
 }
 
-/// What a year left on an account, and what earlier closes of the year took of it.
+/// An account's activity for the year, and the transfers by which earlier closes cleared it.
 struct YearActivity {
     account: Account,
     chart_index: usize,
     counterpart: Account,
     turnover: DebitsAndCredits,
-    /// The account that is moved instead of a control account, or the same.
+    /// The contra account if this is a control account, otherwise the account itself.
     closing_account: Account,
     prior_transfers: Vec<Transfer>,
 }
 
-/// What closes a year; nothing is done yet. Rates are needed where something was earned in a foreign currency.
+/// Plans a year-end close without posting anything. Rates are required if there is income in a foreign
+/// currency.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// Returns any [`AccountingError`].
 pub fn plan(
     books: &dyn Connection,
     chart: &Chart,
@@ -105,7 +108,7 @@ pub fn plan(
     Ok(closing)
 }
 
-/// What a year left on each account of income and expense.
+/// Returns the year's activity on each income and expense account.
 fn year_activity(
     books: &dyn Connection,
     chart: &Chart,
@@ -117,7 +120,7 @@ fn year_activity(
         closing_transfers(books, first, last)?.into_iter().map(|(account, sum)| (account.id, sum)).collect();
     let late = late::booked_after(books, last)?;
     let late_before = first.plus_days(-1).map(|day_before| late::booked_after(books, day_before)).transpose()?.unwrap_or_default();
-    // An account for late entries may be younger than the year.
+    // An account for backdated entries may have been created after the year ended.
     let as_of = if late.is_empty() { Some(date(last)) } else { None };
     let late_sum = |late: &late::LateSums, id: AccountId| late.get(&id).copied().unwrap_or_default();
     let mut all = Vec::new();
@@ -154,7 +157,7 @@ fn is_result(chart: &Chart, source: BalanceSource) -> Result<bool, AccountingErr
     Ok(chart.accounts[chart_index(chart, source)?].kind.is_profit_and_loss())
 }
 
-/// The account for retained earnings: the bank's, if it has one with that code, or one that is opened.
+/// Returns the retained earnings account: the bank's existing account with that code, or a new one to create.
 fn retained(books: &dyn Connection, chart: &Chart) -> Result<Account, AccountingError> {
     let (ledger, code) = (chart.currency.number(), chart.retained_code());
     let default_account = internal::retained(chart.currency, code);
@@ -171,7 +174,7 @@ fn retained(books: &dyn Connection, chart: &Chart) -> Result<Account, Accounting
     }
 }
 
-/// The id of the transfer that closes something of a year, the first time or once more.
+/// Derives the id of a closing transfer, for the first or a repeated close of a year.
 fn closing_id(year: BusinessYear, subject: (&[u8], &[u8]), count: usize) -> TransferId {
     let (key, (label, subject_id)) = (year.key(), subject);
     match u32::try_from(count).unwrap_or(u32::MAX) {
@@ -180,7 +183,7 @@ fn closing_id(year: BusinessYear, subject: (&[u8], &[u8]), count: usize) -> Tran
     }
 }
 
-/// The transfers of earlier closes that took a balance off an account, as what they took.
+/// Sums the balance that transfers of earlier closes cleared from an account.
 fn cleared_balance(prior_transfers: &[Transfer], from: AccountId) -> DebitsAndCredits {
     let mut sum = DebitsAndCredits::default();
     for transfer in prior_transfers {
@@ -191,7 +194,8 @@ fn cleared_balance(prior_transfers: &[Transfer], from: AccountId) -> DebitsAndCr
 }
 
 impl Closing {
-    /// Looks up what earlier closes of the year took of each account: few questions, however many accounts there are.
+    /// Looks up each account's transfers from earlier closes of the year. Uses a few batched queries,
+    /// regardless of the number of accounts.
     fn load_prior_transfers(&self, books: &dyn Connection, all: &mut [YearActivity]) -> Result<(), AccountingError> {
         let mut pending: Vec<&mut YearActivity> = all.iter_mut().collect();
         while !pending.is_empty() {
@@ -209,7 +213,7 @@ impl Closing {
         Ok(())
     }
 
-    /// Adds the transfers that take away what a year left on an account.
+    /// Adds the transfers that clear an account's balance for the year.
     fn close_account(&mut self, activity: &YearActivity) -> Result<(), AccountingError> {
         let YearActivity { account, chart_index, counterpart, turnover, closing_account, prior_transfers } = activity;
         let ledger = account.ledger.get();
@@ -243,7 +247,8 @@ impl Closing {
         Ok(())
     }
 
-    /// Brings the value of what was earned in foreign currencies to retained earnings, less what was brought there before.
+    /// Transfers the value of foreign-currency results to retained earnings, less the amount already
+    /// transferred.
     fn convert(
         &mut self,
         books: &dyn Connection,
@@ -289,14 +294,15 @@ impl Closing {
         Ok(())
     }
 
-    /// Opens the accounts and posts the transfers; tells how many were posted now, and how many had been before.
+    /// Creates the accounts and posts the transfers. Returns the number posted now and the number already
+    /// posted.
     ///
     /// # Errors
-    /// Where the books give no answer or refuse. Sent again, the rest is done.
+    /// Returns an error if a ledger request fails or is rejected. A retry posts the remainder.
     pub fn execute(&self, books: &dyn Connection) -> Result<(usize, usize), AccountingError> {
         open(books, &self.open)?;
         let (mut posted, mut already_posted) = (0, 0);
-        // What has a stamp was posted by an earlier close.
+        // A transfer that has a timestamp was posted by an earlier close.
         let new: Vec<Transfer> =
             self.transfers.iter().filter(|transfer| transfer.timestamp.is_zero()).copied().collect();
         already_posted += self.transfers.len() - new.len();
@@ -326,10 +332,10 @@ fn rejection_error(year: BusinessYear, event: &Transfer, status: CreateTransferS
     AccountingError::rejected(message, help)
 }
 
-/// Opens accounts of the general ledger's own, unless they are there.
+/// Creates the general ledger's internal accounts if they do not exist.
 ///
 /// # Errors
-/// Where the books give no answer, or have another account under such an id.
+/// Returns an error if a ledger request fails or a different account already has one of the ids.
 pub fn open(books: &dyn Connection, accounts: &[Account]) -> Result<(), AccountingError> {
     if accounts.is_empty() {
         return Ok(());
@@ -359,7 +365,7 @@ fn of(side: PostingSide, amount: u128) -> DebitsAndCredits {
     }
 }
 
-/// Moves a balance on a side from one account to the other.
+/// Builds a transfer that moves a balance on `side` from one account to another.
 fn transfer(
     id: TransferId,
     side: PostingSide,

@@ -1,27 +1,27 @@
-//! Business dates: which are closed, so that what is told of them is told for ever.
+//! Checks on business dates. Reports for a closed date never change.
 
 use crate::error::AccountingError;
 use fen_book::BusinessDate;
 use fen_connection::Connection;
 use fen_terms::Day;
 
-/// A day as the books count it.
+/// Converts a day to the ledger's business date type.
 pub fn date(day: Day) -> BusinessDate {
     BusinessDate::new(day.number())
 }
 
-/// The bank's day; none where no day was ever closed.
+/// Returns the current business date, or `None` if no day has been closed yet.
 ///
 /// # Errors
-/// Where the books give no answer.
+/// Returns an error if the ledger request fails.
 pub fn today(books: &dyn Connection) -> Result<Option<Day>, AccountingError> {
     Ok(books.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get())))
 }
 
-/// Refuses a day that still takes entries.
+/// Checks that `day` no longer accepts entries.
 ///
 /// # Errors
-/// Where it does, or the books give no answer.
+/// Returns an error if the day is still open or the ledger request fails.
 pub fn ensure_closed(books: &dyn Connection, day: Day) -> Result<(), AccountingError> {
     let Some(today) = today(books)? else {
         return Err(AccountingError::rejected(
@@ -36,10 +36,10 @@ pub fn ensure_closed(books: &dyn Connection, day: Day) -> Result<(), AccountingE
     Err(AccountingError::rejected(message, "`fen day-end run` closes the business date"))
 }
 
-/// Refuses a day that is still to come.
+/// Checks that `day` is not in the future.
 ///
 /// # Errors
-/// Where it is, or the books give no answer.
+/// Returns an error if the day is in the future or the ledger request fails.
 pub fn ensure_not_future(books: &dyn Connection, day: Day) -> Result<(), AccountingError> {
     match today(books)? {
         Some(today) if day > today => Err(AccountingError::rejected(

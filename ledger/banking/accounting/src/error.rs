@@ -1,34 +1,34 @@
-//! Why the general ledger has no answer.
+//! Errors of the general ledger.
 
 use fen_connection::ConnectionError;
 use thiserror::Error;
 
-/// See the module.
+/// An error from a general ledger operation.
 #[derive(Clone, Debug, Error)]
 pub enum AccountingError {
-    /// The books gave no answer.
+    /// A request to the ledger failed.
     #[error(transparent)]
     Books(#[from] ConnectionError),
-    /// What is asked for cannot be; with what to do about it.
+    /// The request cannot be fulfilled. Includes a remedy.
     #[error("{message}")]
     Rejected {
-        /// What is wrong.
+        /// Description of the problem.
         message: String,
-        /// What to do about it.
+        /// Suggested remedy.
         help: String,
     },
-    /// Pieces of history that are needed cannot be read.
+    /// Required parts of the history cannot be read.
     #[error("history is damaged: {0}")]
     Corrupt(String),
 }
 
 impl AccountingError {
-    /// A refusal.
+    /// Creates a rejection error.
     pub fn rejected(message: impl Into<String>, help: impl Into<String>) -> Self {
         Self::Rejected { message: message.into(), help: help.into() }
     }
 
-    /// What to do about it, where that is known.
+    /// Returns the suggested remedy, if there is one.
     pub fn help(&self) -> Option<&str> {
         match self {
             Self::Rejected { help, .. } => Some(help),

@@ -1,17 +1,17 @@
-//! Foreign currencies: what position the bank has in each, what it is worth, and the exchange of one currency for another.
+//! Foreign exchange: the bank's position in each currency, its valuation, and currency exchange.
 //!
-//! Every ledger has one currency and balances by itself. What leaves one currency for another therefore passes the bank's
-//! **position** in the foreign currency, and its **equivalent** in the bank's own: credit and debit of the two tell what the bank
-//! has, and what that cost.
+//! Each ledger has one currency and balances on its own. An exchange therefore passes through the bank's
+//! **position** account in the foreign currency and its **equivalent** account in the base currency. Their
+//! balances show how much the bank holds and what it cost.
 //!
-//! | done | in the foreign currency | in the bank's own |
+//! | operation | in the foreign currency | in the base currency |
 //! |---|---|---|
 //! | a customer buys dollars | position -> customer | customer -> equivalent -> margin |
 //! | a customer sells dollars | customer -> position | equivalent -> customer, margin |
-//! | revaluation | | equivalent <-> result of revaluations |
+//! | revaluation | | equivalent <-> revaluation gain or loss |
 //!
-//! An exchange is one linked chain: all of it happens, or nothing. The bank's own accounts have a part on every shard, so both
-//! accounts of the customer must lie on one shard, as all accounts of a customer do.
+//! An exchange is one linked chain, so it is atomic. The bank's own accounts have a part on every shard, so
+//! only the two customer accounts must be on the same shard, as all accounts of one customer are.
 
 use crate::foreign_currency::unclosed_income;
 use crate::chart::Chart;
@@ -37,9 +37,9 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct CurrencyPosition {
     /// The foreign currency.
     pub ledger: u32,
-    /// What the bank has of it: credit is more than it owes.
+    /// The amount held. A credit balance is a long position.
     pub position: DebitsAndCredits,
-    /// What that cost, in the bank's own currency: debit for what it has.
+    /// The cost of the position in the base currency. A debit balance corresponds to a long position.
     pub equivalent: DebitsAndCredits,
 }
 
@@ -49,18 +49,19 @@ fn sum(account: Option<&Account>) -> DebitsAndCredits {
     })
 }
 
-/// The positions in all foreign currencies, as they are now.
+/// Returns the current position in each foreign currency.
 ///
 /// # Errors
-/// Where the books give no answer.
+/// Returns an error if a ledger request fails.
 pub fn positions(books: &dyn Connection, base_currency: Currency) -> Result<Vec<CurrencyPosition>, AccountingError> {
     positions_with(books, base_currency, &BTreeSet::new(), &|account| Ok(sum(account)))
 }
 
-/// The same, each with what was earned in its currency and no year's close has brought to the position yet: income on the credit side.
+/// Returns each position with the result in its currency that no year-end close has moved to the position
+/// yet. Income is on the credit side.
 ///
 /// # Errors
-/// Where the books give no answer.
+/// Returns an error if a ledger request fails.
 pub fn positions_and_results(
     books: &dyn Connection,
     chart: &Chart,
@@ -79,11 +80,11 @@ pub fn positions_and_results(
     Ok(all.into_iter().map(|position| (position, result(position.ledger))).collect())
 }
 
-/// What [`positions_and_results`] leaves out, in words: accounts in foreign currencies that the chart does not place, so that nobody knows
-/// whether they hold income. [`revaluation`] refuses where there are some.
+/// Describes the balances that [`positions_and_results`] omits: foreign-currency accounts that the chart does
+/// not map, which may or may not hold income. [`revaluation`] fails if there are any.
 ///
 /// # Errors
-/// Where the books give no answer.
+/// Returns an error if a ledger request fails.
 pub fn unmapped_foreign_balances(books: &dyn Connection, chart: &Chart) -> Result<Vec<String>, AccountingError> {
     let mut omitted = Vec::new();
     for balance in source_balances(books, None, &|role| chart.splits_by_product(role))? {
@@ -97,7 +98,8 @@ pub fn unmapped_foreign_balances(books: &dyn Connection, chart: &Chart) -> Resul
     Ok(omitted)
 }
 
-/// The positions in all foreign currencies that have one, and in others that are named; `read` says what an account had.
+/// Returns the positions in all foreign currencies that have one, plus those in `others`. `read` returns an
+/// account's balance.
 fn positions_with(
     books: &dyn Connection,
     base_currency: Currency,
@@ -121,16 +123,17 @@ fn positions_with(
     pairs.map(position).collect()
 }
 
-/// What a revaluation does to one position.
+/// The effect of a revaluation on one position.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PositionRevaluation {
-    /// As it was, with what was earned in its currency and no year's close has brought to it yet.
+    /// The position before revaluation, including the result in its currency that no year-end close has moved
+    /// to it yet.
     pub position: CurrencyPosition,
-    /// What it is worth: debit for what the bank has.
+    /// The current value. A debit for a long position.
     pub market_value: (PostingSide, u128),
-    /// What that is more, which is a gain (credit), or less.
+    /// The change in value: a gain (credit) or a loss.
     pub result: (PostingSide, u128),
-    /// The entry; none where nothing changed.
+    /// The entry to post, or `None` if the value is unchanged.
     pub entry: Option<Transfer>,
 }
 
@@ -140,12 +143,13 @@ fn to_amount(amount: fen_ledger::Total) -> Result<u128, AccountingError> {
     })
 }
 
-/// What every position is worth by the rates of a day, and the entries that bring its equivalent there; nothing is posted yet.
-/// Asked again after they were posted, there are none. Income in a foreign currency counts at the rate of its day, so what its value
-/// has changed since is a gain or a loss too. Of a day that is closed, they are late entries.
+/// Values each position at the rates of `day` and plans the entries that adjust its equivalent, without
+/// posting them. Once they are posted, a second call plans none. Foreign-currency income is valued at the
+/// rate of the day it was earned, so any later change in its value is also a gain or loss. For a closed day,
+/// the entries are backdated.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// Returns any [`AccountingError`].
 pub fn revaluation(
     books: &dyn Connection,
     chart: &Chart,
@@ -161,7 +165,7 @@ pub fn revaluation(
         balance.include(&late.get(&account.id).copied().unwrap_or_default());
         Ok(balance)
     };
-    // Books without business dates have no years.
+    // A ledger without business dates has no fiscal years.
     let unclosed = if day == Day::MAX { BTreeMap::new() } else { unclosed_income(books, chart, rates, day)? };
     let mut all = Vec::new();
     for mut position in positions_with(books, base_currency, &unclosed.keys().copied().collect(), &read)? {
@@ -182,7 +186,7 @@ fn revalued(
     let base_currency = rates.base_currency();
     let (side, amount) = position.position.net();
     let value = Amount::new(rates.value(position.ledger, to_amount(amount)?, day)?);
-    // What the bank has stands on the credit of the position, and on the debit of its equivalent.
+    // A long position is a credit on the position account and a debit on its equivalent.
     let worth = if side == PostingSide::Credit {
         DebitsAndCredits::of(value, Amount::ZERO)
     } else {
@@ -195,7 +199,7 @@ fn revalued(
     let (equivalent, result) = (internal::equivalent(position.ledger, base_currency), internal::revaluation(base_currency));
     let (debit, credit) =
         if side == PostingSide::Debit { (equivalent.id, result.id) } else { (result.id, equivalent.id) };
-    // Two that revalue at the same moment see the same equivalent, and post one entry.
+    // Concurrent revaluations read the same equivalent, so only one entry is posted.
     let before = position.equivalent.debits.to_string() + "/" + &position.equivalent.credits.to_string();
     let id = internal::transfer_id(&[
         b"revalue",
@@ -215,10 +219,10 @@ fn revalued(
     Ok(PositionRevaluation { position, market_value: (worth_side, to_amount(worth)?), result, entry })
 }
 
-/// Posts the entries of a revaluation; tells how many there were.
+/// Posts the entries of a revaluation and returns their number.
 ///
 /// # Errors
-/// Where the books give no answer or refuse.
+/// Returns an error if a ledger request fails or is rejected.
 pub fn revalue(
     books: &dyn Connection,
     base_currency: Currency,
@@ -242,31 +246,31 @@ pub fn revalue(
     Ok(entries.len())
 }
 
-/// An exchange as it is ordered.
+/// A currency exchange order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ExchangeOrder {
-    /// Names it: sent again, it is done once.
+    /// Idempotency key: a retry with the same id posts only once.
     pub id: TransferId,
-    /// The account that pays.
+    /// The account to debit.
     pub payer: Account,
-    /// The account that is paid, in another currency.
+    /// The account to credit, in a different currency.
     pub payee: Account,
-    /// What is paid, in minor units of the payer's currency.
+    /// The amount paid, in minor units of the payer's currency.
     pub amount: u128,
-    /// What the bank keeps, in parts of a million.
+    /// The bank's margin, in parts per million.
     pub margin_ppm: u128,
 }
 
-/// An exchange as it will be posted.
+/// A planned exchange, ready to post.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Exchange {
-    /// What is received, in minor units of the payee's currency.
+    /// The amount received, in minor units of the payee's currency.
     pub received: u128,
-    /// The bank's margin, in minor units of its own currency.
+    /// The bank's margin, in minor units of the base currency.
     pub margin: u128,
-    /// Accounts that are opened, unless they are there.
+    /// Accounts to create if they do not exist.
     pub open: Vec<Account>,
-    /// The chain.
+    /// The linked chain of transfers.
     pub legs: Vec<Transfer>,
 }
 
@@ -289,10 +293,10 @@ fn leg(
 }
 
 impl ExchangeOrder {
-    /// What it comes to at the rates of a day.
+    /// Plans the exchange at the rates of `day`.
     ///
     /// # Errors
-    /// Where there is no rate, or so little is paid that nothing would be received.
+    /// Returns an error if a rate is missing or the amount is so small that nothing would be received.
     pub fn plan(&self, rates: &Rates, day: Day) -> Result<Exchange, AccountingError> {
         let base_currency = rates.base_currency();
         let (from, to) = (self.payer.ledger.get(), self.payee.ledger.get());
@@ -316,7 +320,8 @@ impl ExchangeOrder {
             )
         })?;
         let mut exchange = Exchange { received, margin, open: Vec::new(), legs: Vec::new() };
-        // The own currency's side of each of the two: the customer's account, or the equivalent of a position.
+        // On each side, the base-currency account is either the customer's account or a position's
+        // equivalent.
         let (is_bought, is_sold) = (to != base_currency.number(), from != base_currency.number());
         let source_equivalent = if is_sold { internal::equivalent(from, base_currency) } else { internal::equivalent(to, base_currency) };
         if is_sold {
@@ -348,7 +353,7 @@ impl ExchangeOrder {
 }
 
 impl Exchange {
-    /// Adds a leg, linked with the next one.
+    /// Adds a leg that is linked to the next one.
     fn leg(&mut self, order: &ExchangeOrder, sides: (AccountId, AccountId), amount: u128, ledger: u32) {
         let number = [u8::try_from(self.legs.len()).unwrap_or(u8::MAX)];
         let order_id_bytes = order.id.get().to_le_bytes();
@@ -361,10 +366,10 @@ impl Exchange {
         self.legs.push(Transfer { flags: TransferFlags::LINKED, user_data_128: order.id.get(), ..leg });
     }
 
-    /// Does it; `false` where it had been done before.
+    /// Posts the exchange. Returns `false` if it was already posted.
     ///
     /// # Errors
-    /// Where the books give no answer or refuse.
+    /// Returns an error if a ledger request fails or is rejected.
     pub fn execute(&self, books: &dyn Connection) -> Result<bool, AccountingError> {
         open(books, &self.open)?;
         let outcomes = books.create_transfers(&self.legs)?;
@@ -372,7 +377,7 @@ impl Exchange {
         if statuses.iter().all(|status| *status == CreateTransferStatus::Created) {
             return Ok(true);
         }
-        // The chain is whole or not at all, so its first leg speaks for it.
+        // The chain is atomic, so the status of the first leg applies to all of it.
         if statuses.first() == Some(&CreateTransferStatus::Exists) {
             return Ok(false);
         }
@@ -392,15 +397,16 @@ impl Exchange {
     }
 }
 
-/// The most legs of an exchange.
+/// Maximum number of legs in an exchange.
 const LEGS_MAX: u8 = 5;
 
-/// What takes an exchange back, whichever of its legs is meant: one linked chain that turns all of them round, at the amounts of
-/// then, after so many tries that were refused. What the customer gives back stands first, as it may be spent. `None` where a transfer
-/// is no leg of an exchange.
+/// Builds the reversal of an exchange from any of its legs: one linked chain that reverses every leg at the
+/// original amounts. `rejected_attempts` is the number of previously rejected attempts. The customer's
+/// repayment comes first, because those funds may have been spent. Returns `None` if the transfer is not a
+/// leg of an exchange.
 ///
 /// # Errors
-/// Where the books give no answer.
+/// Returns an error if a ledger request fails.
 pub fn reversal_chain(
     books: &dyn Connection,
     leg: &Transfer,
@@ -421,7 +427,7 @@ pub fn reversal_chain(
         .zip(&legs)
         .map(|(n, leg)| {
             let is_between_internal = is_internal(leg.debit_account_id) && is_internal(leg.credit_account_id);
-            // A chain that fails uses up the id of the leg that was refused, and no other.
+            // A failed chain consumes only the id of the rejected leg.
             let rejected_attempts = if is_internal(leg.credit_account_id) { 0 } else { rejected_attempts };
             let id = if is_between_internal {
                 internal::colocated_transfer_id(payer, &[b"exchange back", &order_id_bytes, &[n]])
@@ -449,11 +455,11 @@ pub fn reversal_chain(
     Ok(Some(reversals))
 }
 
-/// The day whose rates count now: the business date.
+/// Returns the date whose rates currently apply: the business date.
 ///
 /// # Errors
-/// Where the books give no answer.
+/// Returns an error if the ledger request fails.
 pub fn rate_date(books: &dyn Connection) -> Result<Day, AccountingError> {
-    // Books without business dates have no day of their own: the newest rates count.
+    // A ledger without business dates uses the latest rates.
     Ok(today(books)?.unwrap_or(Day::MAX))
 }

@@ -1,7 +1,8 @@
-//! What was earned and spent in other currencies, in the bank's own: each amount at the rate of the day on which it was (IAS 21.21).
+//! Translates foreign-currency income and expenses into the bank's functional currency, each amount at the
+//! rate of its transaction date (IAS 21.21).
 //!
-//! Rates change on the days that their table names. Between two of them all days of a currency have one rate, so a period is halved
-//! until a part of it has either no such income or one rate.
+//! Rates change on the dates listed in the rate table and are constant in between. A period is therefore
+//! bisected until each part has either no foreign-currency income or a single rate.
 
 use crate::business_year::BusinessYear;
 use crate::chart::Chart;
@@ -16,11 +17,11 @@ use fen_connection::Connection;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-/// Income and expense of a period in other currencies, by their ledger and place in the chart, valued in minor units of the bank's
-/// own currency.
+/// Returns the foreign-currency income and expenses of a period, keyed by ledger and chart index and valued
+/// in minor units of the functional currency.
 ///
 /// # Errors
-/// Any [`AccountingFault`]; where a currency has no rate at all.
+/// Returns any [`AccountingError`], including when a currency has no rate at all.
 pub fn translated_income(
     connection: &dyn Connection,
     chart: &Chart,
@@ -35,10 +36,11 @@ pub fn translated_income(
     Ok(totals)
 }
 
-/// The income statement of all currencies as one, in the bank's own: what is foreign at the rates of its days.
+/// Returns the consolidated income statement in the functional currency. Foreign amounts are translated at
+/// the rates of their transaction dates.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// Returns any [`AccountingError`].
 pub fn income_in_functional_currency(
     connection: &dyn Connection,
     chart: &Chart,
@@ -54,11 +56,12 @@ pub fn income_in_functional_currency(
     Ok(totals)
 }
 
-/// The balance sheet of all currencies as one, in the bank's own: at the rates of its day, but what was earned in other currencies
-/// at those of its days. What that changed since stands with the positions, where a revaluation puts it.
+/// Returns the consolidated balance sheet in the functional currency. Balances use the rates of `day`, but
+/// foreign-currency income uses the rates of its transaction dates. The difference is shown under the
+/// currency positions, where a revaluation would post it.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// Returns any [`AccountingError`].
 pub fn balances_in_functional_currency(
     connection: &dyn Connection,
     chart: &Chart,
@@ -80,22 +83,22 @@ pub fn balances_in_functional_currency(
     Ok(totals)
 }
 
-/// So many years back, at most, income is looked for that no year's close has taken.
+/// The maximum number of years to search back for income that no year-end close has transferred.
 const YEARS_OPEN_MAX: usize = 10;
 
-/// What was earned in a currency and no year's close has brought to the bank's position in it.
+/// Income in one currency that no year-end close has yet transferred to the bank's position in that currency.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct UnclosedIncome {
-    /// In that currency.
+    /// The amount in the foreign currency.
     pub amount: DebitsAndCredits,
-    /// In the bank's own, at the rates of its days.
+    /// The value in the functional currency, at the rates of the transaction dates.
     pub value: DebitsAndCredits,
 }
 
-/// What of income and expense in other currencies stood in the books at the end of a day, by ledger.
+/// Returns the unclosed foreign-currency income and expenses at the end of `day`, by ledger.
 ///
 /// # Errors
-/// As [`valued`].
+/// Returns the same errors as [`translated_income`].
 pub fn unclosed_income(
     connection: &dyn Connection,
     chart: &Chart,
@@ -122,7 +125,7 @@ pub fn unclosed_income(
         if unclosed_balances.is_empty() || nets(&by_ledger(&income(connection, chart, first, day)?)) == nets(&unclosed_balances) {
             break;
         }
-        // A year before was not closed yet.
+        // An earlier year has not been closed yet.
         first = first.plus_months(-12).unwrap_or(first);
     }
     let mut all: BTreeMap<u32, UnclosedIncome> = BTreeMap::new();
@@ -137,7 +140,7 @@ pub fn unclosed_income(
     Ok(all)
 }
 
-/// Adds a period in which rates change on some days.
+/// Adds the translated income of a period in which the rates change on the dates in `changes`.
 fn add_period(
     connection: &dyn Connection,
     chart: &Chart,
@@ -164,7 +167,8 @@ fn add_period(
     add_period(connection, chart, rates, (*middle, after.get(1..).unwrap_or_default(), last), totals)
 }
 
-/// What an amount on a side is worth in the bank's own currency, on the same side; before the first rate of a currency, at that one.
+/// Translates a net amount into the functional currency, keeping its side. Days before a currency's first
+/// rate use that first rate.
 pub(crate) fn value(
     rates: &Rates,
     ledger: u32,

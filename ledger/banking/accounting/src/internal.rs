@@ -1,19 +1,20 @@
-//! The accounts that the general ledger keeps for itself, and the codes by which they and their transfers are known.
+//! The general ledger's internal accounts, and the codes that identify them and their transfers.
 //!
-//! Their ids have the upper half all ones, as those of loans' control accounts: on a cluster every shard keeps its part of
-//! each, so a transfer between a customer and one of them stays on the customer's shard. The lower half ends with a byte that is
-//! no role of a control account and no clearing account's.
+//! As with loan control accounts, the upper half of their ids is all ones. In a cluster every shard holds its
+//! own part of each account, so a transfer between a customer and an internal account stays on the customer's
+//! shard. The last byte of the lower half matches no control account role and no clearing account.
 //!
-//! | account | is opened by | code |
+//! | account | opened by | code |
 //! |---|---|---|
 //! | position in a foreign currency | the first exchange | [`POSITION`] |
-//! | its equivalent in the bank's own currency | the same | [`EQUIVALENT`] |
-//! | what revaluations gain and lose | the same | [`REVALUATION`] |
-//! | the bank's margin on exchange | the same | [`MARGIN`] |
-//! | retained earnings, unless the bank has an account for them | the first close | the chart's |
-//! | the other side of a control account that was closed | the close | [`CLOSING`] |
+//! | its base-currency equivalent | the first exchange | [`EQUIVALENT`] |
+//! | revaluation gains and losses | the first exchange | [`REVALUATION`] |
+//! | the bank's exchange margin | the first exchange | [`MARGIN`] |
+//! | retained earnings, unless the bank already has an account for them | the first year-end close | from the chart |
+//! | the offset of a closed control account | the year-end close | [`CLOSING`] |
 //!
-//! Codes from 9,000 up to these are control accounts, which only the book itself moves: of loans by role, of deposits from 9,050 on.
+//! Codes from 9,000 up to these belong to control accounts, which only the book itself posts to: loan control
+//! accounts by role, and deposit control accounts from 9,050.
 
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::purpose::LATE_ENTRY_CODE;
@@ -21,25 +22,26 @@ use fen_book::{Account, AccountId, Code, LedgerCode, TransferId};
 use fen_terms::{Currency, shown};
 use sha2::{Digest, Sha256};
 
-/// Accounts that take the other side of loans' income and expense when a year is closed; and the code of closing transfers.
+/// The code of the accounts that offset loan income and expense in a year-end close, and of closing
+/// transfers.
 pub const CLOSING: u16 = 9_900;
-/// The transfers of a revaluation.
+/// The code of revaluation transfers.
 pub const REVALUED: u16 = 9_901;
-/// The transfers of an exchange of currencies.
+/// The code of currency exchange transfers.
 pub const EXCHANGED: u16 = fen_book::transfer::EXCHANGE_CODE;
-/// Accounts for positions in foreign currencies.
+/// The code of foreign-currency position accounts.
 pub const POSITION: u16 = 9_910;
-/// Accounts for the equivalents of these positions, in the bank's own currency.
+/// The code of the accounts for the base-currency equivalents of the positions.
 pub const EQUIVALENT: u16 = 9_911;
-/// Accounts for what revaluations gain and lose.
+/// The code of the accounts for revaluation gains and losses.
 pub const REVALUATION: u16 = 9_912;
-/// Accounts for the bank's margin on exchange.
+/// The code of the accounts for the bank's exchange margin.
 pub const MARGIN: u16 = 9_913;
 
 const ONES: u128 = 0xffff_ffff_ffff_ffff;
 const MARK: u128 = 0xfe;
 
-/// What an account is for: these numbers stand in ids, for ever.
+/// Account purposes. These numbers are embedded in ids and must never change.
 mod purpose {
     pub(super) const POSITION: u128 = 1;
     pub(super) const EQUIVALENT: u128 = 2;
@@ -57,51 +59,52 @@ fn account(id: AccountId, ledger: u32, code: u16) -> Account {
     Account { id, ledger: LedgerCode::new(ledger), code: Code::new(code), ..Account::default() }
 }
 
-/// The position in a foreign currency: credit where the bank has more of it than it owes.
+/// Returns the position account of a foreign currency. It has a credit balance if the bank holds more of the
+/// currency than it owes.
 pub fn position(foreign: u32) -> Account {
     account(id(purpose::POSITION, foreign.into()), foreign, POSITION)
 }
 
-/// What a position was bought for, in the bank's own currency.
+/// Returns the account for the cost of a position in the base currency.
 pub fn equivalent(foreign: u32, base_currency: Currency) -> Account {
     account(id(purpose::EQUIVALENT, foreign.into()), base_currency.number(), EQUIVALENT)
 }
 
-/// What revaluations gain and lose.
+/// Returns the account for revaluation gains and losses.
 pub fn revaluation(base_currency: Currency) -> Account {
     account(id(purpose::REVALUATION, base_currency.number().into()), base_currency.number(), REVALUATION)
 }
 
-/// The bank's margin on exchange.
+/// Returns the account for the bank's exchange margin.
 pub fn margin(base_currency: Currency) -> Account {
     account(id(purpose::MARGIN, base_currency.number().into()), base_currency.number(), MARGIN)
 }
 
-/// Retained earnings, for a bank that has no account for them.
+/// Returns the retained earnings account for a bank that has none of its own.
 pub fn retained(base_currency: Currency, code: u16) -> Account {
     account(id(purpose::RETAINED, base_currency.number().into()), base_currency.number(), code)
 }
 
-/// Whether only the book itself moves an account: a control account of loans or deposits.
+/// Returns whether this is a loan or deposit control account, which only the book itself posts to.
 pub fn is_control(account: &Account) -> bool {
     account.id.get() >> 64 == ONES && (CONTROL_CODE..CLOSING).contains(&account.code.get())
 }
 
-/// What takes the other side of a control account when a year is closed.
+/// Returns the account that offsets a control account in a year-end close.
 pub fn closing(control: &Account) -> Account {
     let bits = hash(&[b"closing account", &control.id.get().to_le_bytes()]) >> 76;
     let account = account(id(purpose::CLOSING, bits), control.ledger.get(), CLOSING);
     Account { user_data_128: control.id.get(), user_data_64: u64::from(control.code.get()), ..account }
 }
 
-/// The control account whose other side an account is, and its code.
+/// Returns the id and code of the control account that a closing account offsets.
 pub fn offset_control_account(account: &Account) -> Option<(AccountId, u16)> {
     let is_closing_id = account.id.get() >> 64 == ONES && account.id.get() & 0xfff == purpose::CLOSING << 8 | MARK;
     let code = u16::try_from(account.user_data_64).ok()?;
     (is_closing_id && account.code.get() == CLOSING).then(|| (AccountId::new(account.user_data_128), code))
 }
 
-/// What an account of the general ledger's own is called; `None` for any other.
+/// Returns the display name of an internal general ledger account, or `None` for any other account.
 pub fn name(id: AccountId) -> Option<String> {
     let lower = id.get() & ONES;
     if id.get() >> 64 != ONES || lower & 0xff != MARK {
@@ -119,7 +122,7 @@ pub fn name(id: AccountId) -> Option<String> {
     }
 }
 
-/// What a transfer of the general ledger's own is for; `None` for any other code.
+/// Returns the purpose of an internal general ledger transfer, or `None` for any other code.
 pub const fn transfer_name(code: u16) -> Option<&'static str> {
     match code {
         CLOSING => Some("close of a year"),
@@ -143,18 +146,20 @@ fn hash(parts: &[&[u8]]) -> u128 {
     u128::from_le_bytes(first)
 }
 
-/// The id of a transfer, from what it is for: the same whenever it is asked for. None is among the bank's own ids.
+/// Derives a deterministic transfer id from the transfer's purpose. The id is never in the bank's reserved
+/// range.
 pub fn transfer_id(parts: &[&[u8]]) -> TransferId {
     TransferId::new(hash(parts) >> 1)
 }
 
-/// The same for a transfer between two accounts of the bank's own that has to lie on the shard of a customer's account, so that
-/// it can be linked with a transfer of that account.
+/// Derives a deterministic id for a transfer between two internal accounts. The id routes it to the shard of
+/// a customer's account, so that it can be linked with a transfer of that account.
 pub fn colocated_transfer_id(customer: AccountId, parts: &[&[u8]]) -> TransferId {
     let upper = hash(parts) >> 65;
     let id = customer.get();
     let customer = if id >> 64 == 0 { id & ONES } else { id >> 64 };
-    // Such a transfer goes where the customer goes whose number its id's halves fold to: see `fen_book::home::path`.
+    // Such a transfer is routed like the customer whose number is the XOR of the two halves of its id: see
+    // `fen_book::home::path`.
     TransferId::new(upper << 64 | (upper ^ customer))
 }
 

@@ -1,11 +1,11 @@
-//! The day's journal: what was posted on a business date, summed by the accounts of the chart on either side.
+//! The daily journal: the postings of a business date, summed by debited and credited chart account.
 //!
-//! It is made of the records of the day, one by one, and then held against the trial balances of that day and the one before:
-//! **code by code, ledger by ledger, they must agree to the last minor unit**, or there is no journal. Only closed days have one,
-//! so it is the same whenever it is asked for. [Late entries](crate::late) stand in the journal of the day on which they were booked, each
-//! with the day that it counts on.
+//! The journal is built from the day's individual records and then checked against the trial balances of that
+//! day and the previous day. **For every code and ledger they must agree to the last minor unit**; otherwise
+//! no journal is produced. Only closed days have a journal, so it never changes. [Late entries](crate::late)
+//! appear in the journal of their booking date, each with its effective date.
 //!
-//! Memory: what is needed of each account that had an entry on the day.
+//! Memory use: one small record per account that had an entry on the day.
 
 use crate::chart::Chart;
 use crate::days::{date, ensure_closed};
@@ -21,58 +21,59 @@ use fen_ledger::{Period, Total, Transfer};
 use fen_terms::{Currency, Day};
 use std::collections::{BTreeMap, HashMap};
 
-/// All transfers of a day that debit one account of the chart, credit another, and count on the same day.
+/// The sum of a day's transfers with the same debited chart account, credited chart account and effective
+/// date.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct JournalEntry {
-    /// The currency, or another asset, by its number.
+    /// The numeric code of the currency or other asset.
     pub ledger: u32,
-    /// Debited, by its place in the chart.
+    /// The index of the debited account in the chart.
     pub debit: usize,
-    /// Credited.
+    /// The index of the credited account in the chart.
     pub credit: usize,
-    /// How much.
+    /// The total amount.
     pub amount: Total,
-    /// In how many transfers.
+    /// The number of transfers.
     pub transfers: u64,
-    /// The day they count on: that of the journal, but for late entries.
+    /// The effective date. Equals the journal's date except for late entries.
     pub effective_date: Day,
 }
 
-/// One side of an entry, as accounting systems take them.
+/// One side of an entry, in the form that accounting systems import.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct JournalLine<'a> {
-    /// Which entry of the day; the lines of one balance.
+    /// The entry's number within the day. The lines of one entry balance.
     pub entry: usize,
-    /// Whose it is.
+    /// The branch that owns the account.
     pub branch: &'a str,
-    /// The currency, or another asset, by its number.
+    /// The numeric code of the currency or other asset.
     pub ledger: u32,
     /// The account's number.
     pub number: &'a str,
-    /// What it is called.
+    /// The account's name.
     pub name: &'a str,
-    /// What it is debited.
+    /// The debit amount.
     pub debit: Total,
-    /// What it is credited.
+    /// The credit amount.
     pub credit: Total,
-    /// In how many transfers.
+    /// The number of transfers.
     pub transfers: u64,
-    /// The day it counts on: that of the journal, but for late entries.
+    /// The effective date. Equals the journal's date except for late entries.
     pub effective_date: Day,
 }
 
-/// The journal of a day.
+/// The journal of one business date.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DayJournal {
-    /// The day.
+    /// The business date.
     pub day: Day,
-    /// By currency, then by the numbers of both accounts, then by the day they count on.
+    /// The entries, sorted by currency, then by both account numbers, then by effective date.
     pub entries: Vec<JournalEntry>,
 }
 
 impl DayJournal {
-    /// Both sides of each entry. Where an entry goes from one branch to another and the chart says through which account, there
-    /// are four: each branch's books balance by themselves.
+    /// Returns two lines per entry. An entry between two branches has four lines if the chart defines an
+    /// inter-branch account, so that each branch balances on its own.
     pub fn lines<'a>(&self, chart: &'a Chart) -> Vec<JournalLine<'a>> {
         let mut lines = Vec::with_capacity(self.entries.len() * 2);
         let inter_branch = chart.between_branches.as_deref().and_then(|number| chart.with_number(number).next());
@@ -106,27 +107,27 @@ impl DayJournal {
     }
 }
 
-/// What the journal has to know of an account.
+/// The attributes of an account that the journal needs.
 #[derive(Clone, Copy)]
 struct JournalAccount {
     code: u16,
     chart_index: usize,
 }
 
-/// What is being summed.
+/// The running totals of a journal being built.
 #[derive(Default)]
 struct JournalTally {
     accounts: HashMap<AccountId, JournalAccount>,
-    /// By ledger, the places of both accounts, and the day they count on.
+    /// Keyed by ledger, the chart indexes of both accounts, and effective date.
     entries: BTreeMap<(u32, usize, usize, Day), (Total, u64)>,
     by_code: BTreeMap<(u32, u16), DebitsAndCredits>,
 }
 
-/// The journal of a closed day.
+/// Builds the journal of a closed day.
 ///
 /// # Errors
-/// Any [`AccountingFault`]: the day is not closed, something has no place in the chart, history is damaged, or the journal does
-/// not agree with the trial balance.
+/// Returns an [`AccountingError`] if the day is not closed, an account is not mapped in the chart, history is
+/// corrupt, or the journal does not agree with the trial balance.
 pub fn day(books: &dyn Connection, chart: &Chart, day: Day) -> Result<DayJournal, AccountingError> {
     ensure_closed(books, day)?;
     let period = Period::Booked { first: date(day), last: date(day) };
@@ -151,7 +152,7 @@ pub fn day(books: &dyn Connection, chart: &Chart, day: Day) -> Result<DayJournal
     Ok(DayJournal { day, entries: tally.into_entries(chart) })
 }
 
-/// What the trial balance of a day has more than that of the day before, by ledger and code.
+/// Returns the change in the trial balance from the previous day to `day`, by ledger and code.
 fn movements(
     books: &dyn Connection,
     day: Day,
@@ -185,7 +186,7 @@ fn mismatch_error((ledger, code): (u32, u16), detail: &str) -> AccountingError {
 }
 
 impl JournalTally {
-    /// Looks up the accounts that are met for the first time.
+    /// Looks up and caches the accounts that have not been seen yet.
     fn load_accounts(
         &mut self,
         books: &dyn Connection,
@@ -220,7 +221,7 @@ impl JournalTally {
         self.by_code.entry((ledger, credit.code)).or_default().credits.add(record.amount);
     }
 
-    /// Holds the sums of the records against those of the accounts.
+    /// Checks that the totals of the records match the movements of the accounts.
     fn check_against(&self, movements: &BTreeMap<(u32, u16), DebitsAndCredits>) -> Result<(), AccountingError> {
         for key in self.by_code.keys().chain(movements.keys()) {
             let [journal, balance] =

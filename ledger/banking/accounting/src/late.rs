@@ -1,9 +1,10 @@
-//! Late entries: booked today, and counted on a day that is closed, as an auditor's adjustments are.
+//! Late entries: postings that are booked today but take effect on a closed day, such as audit adjustments.
 //!
-//! A late entry is a transfer of the code [`LATE_ENTRY_CODE`] and the reference [`REFERENCE`], with the day it counts on in `user_data_32`. The books take one only
-//! while that day's month is not closed to value dates; opening it again needs a second person. Statements, and the close of a
-//! year, have it in the period of its day, and in no later one. The journal of a day tells what was booked on it: a late entry stands in
-//! that of the day on which it came, with the day it counts on.
+//! A late entry is a transfer with the code [`LATE_ENTRY_CODE`] and the reference [`REFERENCE`], whose
+//! effective date is in `user_data_32`. The ledger accepts one only while that date's month is open to value
+//! dates; reopening a month requires maker-checker approval. Financial statements and the year-end close
+//! include it in the period of its effective date and in no later period. The daily journal is by booking
+//! date: a late entry appears in the journal of the day it was booked, with its effective date.
 
 use crate::days::{date, today};
 use crate::error::AccountingError;
@@ -17,13 +18,13 @@ use fen_ledger::{Period, TransferSearch};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-/// The reference of all late entries.
+/// The reference shared by all late entries.
 pub const REFERENCE: u128 = LATE_ENTRY_REFERENCE;
 
-/// What late entries move, by account.
+/// The totals of late entries, by account.
 pub type LateSums = BTreeMap<AccountId, DebitsAndCredits>;
 
-/// A late entry.
+/// Builds a late entry.
 pub fn entry(
     id: TransferId,
     (debit, credit): (AccountId, AccountId),
@@ -43,16 +44,16 @@ pub fn entry(
     }
 }
 
-/// The day that a late entry counts on; nothing for any other transfer.
+/// Returns the effective date of a late entry, or `None` for any other transfer.
 pub fn effective_date(entry: &Transfer) -> Option<Day> {
     let is_late = entry.code.get() == LATE_ENTRY_CODE && entry.user_data_128 == REFERENCE;
     Day::from_number(entry.user_data_32.cast_signed()).filter(|_| is_late)
 }
 
-/// What was booked after a day and counts on it or before.
+/// Sums the late entries that were booked after `day` and take effect on or before it.
 ///
 /// # Errors
-/// Where the books give no answer, or history is damaged.
+/// Returns an error if the ledger does not respond or history is corrupt.
 pub fn booked_after(books: &dyn Connection, day: Day) -> Result<LateSums, AccountingError> {
     let mut sums = LateSums::new();
     let (Some(next), Some(today)) = (day.plus_days(1), today(books)?) else { return Ok(sums) };

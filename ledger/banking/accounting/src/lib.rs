@@ -1,25 +1,27 @@
-//! The bank's general ledger over Fen's books.
+//! The bank's general ledger, built on the Fen ledger.
 //!
-//! The books know account codes, loan products and control roles; accountants know a chart of accounts. A [`Chart`] gives each
-//! of the former one place in the latter, and everything else here is read through it.
+//! The ledger works with account codes, loan products and control roles; accountants work with a chart of
+//! accounts. A [`Chart`] maps each of the former to exactly one account of the latter, and the rest of this
+//! crate reads the ledger through that mapping.
 //!
-//! | question | answered by |
+//! | task | API |
 //! |---|---|
-//! | is everything in the books on the chart, once? | [`Chart::parse`], [`Chart::missing`] |
-//! | what goes to the accounting system for a day? | [`journal::day`] |
-//! | balance sheet, income statement, and what is behind a figure | [`statements`] |
-//! | how does a year end? | [`close`] |
-//! | what was booked late, for a day that is closed? | [`late`] |
-//! | what was earned in other currencies, at the rate of its day? | [`abroad`] |
-//! | positions in foreign currencies, their value, exchange | [`rates`], [`exchange`] |
-//! | does another bank's statement agree with ours? | [`bank_statement`], [`reconcile`] |
+//! | check that everything in the ledger is mapped exactly once | [`Chart::parse`], [`Chart::missing`] |
+//! | export a day to the accounting system | [`journal::day`] |
+//! | balance sheet, income statement, and drill-down into an amount | [`statements`] |
+//! | year-end close | [`close`] |
+//! | late entries for a closed day | [`late`] |
+//! | foreign-currency income at transaction-date rates | [`foreign_currency`] |
+//! | foreign-currency positions, valuation and exchange | [`rates`], [`exchange`] |
+//! | reconcile another bank's statement with our account | [`bank_statement`], [`reconcile`] |
 //!
-//! **Invariants.** Money is integers; sums may pass 128 bits. Nothing here keeps state: all follows from the books
-//! ([`fen_connection::Connection`], in a directory or on a cluster alike), the chart and what is stated. What is posted are ordinary
-//! transfers whose ids follow from what they are for, so that asked again nothing happens twice.
+//! **Invariants.** Amounts are integers; totals may exceed 128 bits. The crate is stateless: every result is
+//! derived from the ledger ([`fen_connection::Connection`], either a data directory or a cluster), the chart
+//! and the arguments. Postings are ordinary transfers whose ids are derived from their purpose, so retries
+//! are idempotent.
 //!
-//! **Deliberately absent.** Refusing value dates in a month or a quarter that is closed: the book does that
-//! (`AgreementAct::ClosePeriod`).
+//! **Out of scope.** Rejecting value dates in a closed month or quarter: the book enforces that
+//! (`AgreementAction::ClosePeriod`).
 
 pub mod foreign_currency;
 pub mod bank_statement;

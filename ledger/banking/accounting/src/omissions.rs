@@ -1,4 +1,5 @@
-//! What an accountant may have forgotten when a month or a year ends: a revaluation, and differences that no booking has cleared.
+//! Month-end and year-end checks for likely omissions: a missing revaluation, and differences that no posting
+//! has cleared.
 
 use crate::business_year::BusinessYear;
 use crate::chart::{AccountKind, Chart};
@@ -14,34 +15,34 @@ use fen_connection::Connection;
 use fen_terms::{Day, shown};
 use std::fmt;
 
-/// Something that seems forgotten.
+/// A likely omission at the end of a period.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Omission {
-    /// A position did not stand at what it was worth on the last day.
+    /// A position was not carried at its value on the last day of the period.
     Revaluation {
         /// The foreign currency.
         ledger: u32,
-        /// The bank's own.
+        /// The bank's base currency.
         base_currency: u32,
-        /// Which day.
+        /// The date of the missing revaluation.
         day: Day,
-        /// A gain (credit) or a loss, and how much.
+        /// The side (credit for a gain, debit for a loss) and the amount.
         result: (PostingSide, u128),
     },
-    /// There are positions, and no rates to see what they were worth.
+    /// Positions exist, but no rates were supplied to value them.
     Rates {
         /// The foreign currencies.
         ledgers: Vec<u32>,
     },
-    /// An account stands where its kind never does by itself.
+    /// An account has a balance on the side that is abnormal for its kind.
     Difference {
-        /// Number and name.
+        /// The account's number and name.
         account: String,
-        /// Its ledger.
+        /// The account's ledger.
         ledger: u32,
-        /// On which side.
+        /// The side of the balance.
         side: PostingSide,
-        /// How much.
+        /// The amount of the balance.
         amount: u128,
     },
 }
@@ -73,10 +74,10 @@ impl fmt::Display for Omission {
     }
 }
 
-/// What seems forgotten at the end of a month, a quarter or a year.
+/// Returns the likely omissions at the end of a month, quarter or year.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// May return any [`AccountingError`].
 pub fn check_period_end(
     books: &dyn Connection,
     chart: &Chart,
@@ -103,10 +104,11 @@ pub fn check_period_end(
     Ok(omissions)
 }
 
-/// Money on its way that never arrived, and accounts on the side where their kind does not stand.
+/// Finds money in transit that never arrived, and accounts whose balance is on the abnormal side for their
+/// kind.
 fn differences(books: &dyn Connection, chart: &Chart, day: Day) -> Result<Vec<Omission>, AccountingError> {
-    // Allowances stand against assets, positions on either side, who shares in loans owes or is owed, and borrowers may pay interest
-    // before it is earned.
+    // These may be on either side: allowances offset assets, positions are long or short, loan participants
+    // may owe or be owed, and borrowers may pay interest before it is earned.
     let is_two_sided = |index: usize| {
         let account = &chart.accounts[index];
         let is_position_account = [internal::POSITION, internal::EQUIVALENT]

@@ -1,9 +1,10 @@
-//! Exchange rates of days, from a table, and what they make of amounts.
+//! Daily exchange rates read from a table, and currency conversion.
 //!
-//! A row is a foreign currency and what it costs in the bank's own: `USD,7.1054`. `per` says for how many units, as many rates are
-//! published for a hundred (`JPY,4.7120,100`); `date` lets one file keep many days, and the last on or before a day counts. A table that
-//! may say this in another way, by a column that is not known, is refused, and so are two rates for one day.
-//! Arithmetic is exact; a value is rounded once, half to even, and what a customer gets is rounded down.
+//! Each row gives a foreign currency and its price in the base currency: `USD,7.1054`. `per` is the number of
+//! units quoted, since many rates are published per hundred (`JPY,4.7120,100`). `date` allows one file to
+//! cover many days; the latest rate on or before a day applies. A table is rejected if an unknown column
+//! might give the number of units, or if it has two rates for the same day. Arithmetic is exact. A value is
+//! rounded once, half to even; an amount paid to a customer is rounded down.
 
 use crate::error::AccountingError;
 use fen_payments::rows::parse_date;
@@ -13,13 +14,13 @@ use num_bigint::BigUint;
 use std::collections::HashMap;
 use std::path::Path;
 
-/// Rates are kept with so many decimals.
+/// The number of decimal places in a stored rate.
 const DECIMALS: u8 = 9;
 
-/// A margin is stated in parts of so many.
+/// The denominator of a margin: margins are in parts per million.
 pub const PARTS: u128 = 1_000_000;
 
-/// What banks call the column with the number of units.
+/// Names that banks use for the column with the number of units.
 const PER_COLUMN_NAMES: [&str; 14] = [
     "per",
     "unit",
@@ -37,30 +38,30 @@ const PER_COLUMN_NAMES: [&str; 14] = [
     "数量",
 ];
 
-/// Units that rates are quoted for.
+/// Unit counts that rates are commonly quoted for.
 const QUOTATION_UNITS: [&str; 5] = ["10", "100", "1000", "10000", "100000"];
 
-/// What a foreign currency costs on a day.
+/// The price of a foreign currency on a given day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Rate {
     /// The foreign currency.
     pub currency: Currency,
-    /// Of which day; none where the file does not tell.
+    /// The date of the rate; `None` if the file gives none.
     pub on: Option<Day>,
-    /// In the bank's own currency, with nine decimals,
+    /// The price in the base currency, with nine decimal places.
     cost: u128,
-    /// for so many units.
+    /// The number of foreign units that the price is for.
     per: u128,
 }
 
-/// See the module.
+/// A table of exchange rates. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Rates {
     base_currency: Currency,
     rates: Vec<Rate>,
 }
 
-/// The product of some factors over that of others; rounded half to even, or down.
+/// Divides the product of `numerator` by the product of `denominator`, rounding either half to even or down.
 fn ratio(numerator: &[u128], denominator: &[u128], round_half_even: bool) -> Option<u128> {
     let product =
         |factors: &[u128]| factors.iter().fold(BigUint::from(1_u8), |product, factor| product * *factor);
@@ -78,10 +79,10 @@ fn units(currency: Currency) -> u128 {
 }
 
 impl Rates {
-    /// Reads a table with the columns `currency` and `rate`, and `per` and `date` where it has them.
+    /// Parses a table with the columns `currency` and `rate`, and optionally `per` and `date`.
     ///
     /// # Errors
-    /// Every fault, with its line.
+    /// Returns all errors found, each with its line number.
     pub fn parse(base_currency: Currency, bytes: &[u8]) -> Result<Self, Vec<String>> {
         let single_error = |message: String| vec![message];
         let columns = ["currency", "rate", "per", "date"];
@@ -103,7 +104,7 @@ impl Rates {
                 "rates are a table with the columns currency and rate; per and date may stand beside".into(),
             ));
         };
-        // Where no rate shows it, a comma is the decimal sign between semicolons.
+        // If no rate reveals the decimal separator, assume a comma in a semicolon-delimited file.
         let default_separators = Separators::of(if table.delimiter() == b',' { '.' } else { ',' });
         let separators = detect_separators(bytes, &form, column_indexes[1])?.unwrap_or(default_separators);
         let unknown: Vec<(usize, String)> = table.header().iter().cloned().enumerate().collect();
@@ -141,35 +142,35 @@ impl Rates {
         if errors.is_empty() { Ok(Self { base_currency, rates }) } else { Err(errors) }
     }
 
-    /// The same from a file.
+    /// Reads and parses a rates file.
     ///
     /// # Errors
-    /// In words: where it cannot be read, or has faults.
+    /// Returns an error message if the file cannot be read or is invalid.
     pub fn read(base_currency: Currency, path: &Path) -> Result<Self, String> {
         let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
         Self::parse(base_currency, &bytes).map_err(|errors| errors.join("\n"))
     }
 
-    /// The bank's own currency.
+    /// Returns the bank's base currency.
     pub fn base_currency(&self) -> Currency {
         self.base_currency
     }
 
-    /// The days on which a rate changes.
+    /// Returns the days on which a rate changes.
     pub(crate) fn change_dates(&self) -> impl Iterator<Item = Day> {
         self.rates.iter().filter_map(|rate| rate.on)
     }
 
-    /// The first day of which there is a rate of a ledger; none where one counts for all days.
+    /// Returns the first day with a rate for a ledger, or `None` if an undated rate applies to all days.
     pub(crate) fn first_rate_date(&self, ledger: u32) -> Option<Day> {
         let ledger_rates = || self.rates.iter().filter(|rate| rate.currency.number() == ledger);
         if ledger_rates().any(|rate| rate.on.is_none()) { None } else { ledger_rates().filter_map(|rate| rate.on).min() }
     }
 
-    /// A ledger's rate of a day: the last that is not of a later one.
+    /// Returns the latest rate of a ledger on or before `day`.
     ///
     /// # Errors
-    /// Where there is none.
+    /// Returns an error if there is no such rate.
     pub fn of(&self, ledger: u32, day: Day) -> Result<Rate, AccountingError> {
         let is_in_force =
             |rate: &&Rate| rate.currency.number() == ledger && rate.on.is_none_or(|on| on <= day);
@@ -183,10 +184,10 @@ impl Rates {
         })
     }
 
-    /// What an amount of a ledger is worth in minor units of the bank's own currency, on a day.
+    /// Converts an amount of a ledger to minor units of the base currency at the rate of `day`.
     ///
     /// # Errors
-    /// Where there is no rate, or the value is too large for an amount.
+    /// Returns an error if there is no rate or the value overflows an amount.
     pub fn value(&self, ledger: u32, amount: u128, day: Day) -> Result<u128, AccountingError> {
         if ledger == self.base_currency.number() {
             return Ok(amount);
@@ -196,10 +197,11 @@ impl Rates {
         ratio(&[amount, numerator[0], numerator[1]], &denominator, true).ok_or_else(too_large)
     }
 
-    /// What somebody gets for an amount, when the bank keeps so many of a million [`PARTS`] of it.
+    /// Returns the amount that the customer receives in an exchange, after the bank's margin in [`PARTS`] per
+    /// million.
     ///
     /// # Errors
-    /// As [`Rates::value`].
+    /// Same as [`Rates::value`].
     pub fn exchanged(
         &self,
         amount: u128,
@@ -222,7 +224,7 @@ impl Rates {
 }
 
 impl Rate {
-    /// By what an amount in minor units is multiplied and divided, to be one of the bank's own.
+    /// Returns the multipliers and divisors that convert an amount in minor units to the base currency.
     fn fraction(&self, base_currency: Currency) -> ([u128; 2], [u128; 3]) {
         ([self.cost, units(base_currency)], [10_u128.pow(u32::from(DECIMALS)), self.per, units(self.currency)])
     }
@@ -232,7 +234,7 @@ fn too_large() -> AccountingError {
     AccountingError::rejected("an amount is too large to be converted", "look at its rate: is `per` missing?")
 }
 
-/// The column that says for how many units a rate is, under another name: nothing but whole numbers stand in it.
+/// Finds a `per` column under an alternative name. The column must contain only integers.
 fn units_column(bytes: &[u8], form: &TableConfig, header: &[String]) -> Option<usize> {
     let column = header.iter().position(|name| PER_COLUMN_NAMES.contains(&&*folded(name)))?;
     let mut table = Table::open(bytes, form).ok()?;
@@ -246,7 +248,7 @@ fn units_column(bytes: &[u8], form: &TableConfig, header: &[String]) -> Option<u
     Some(column)
 }
 
-/// The signs that the rates of a file show.
+/// Detects the numeric separators that the rates in a file use.
 fn detect_separators(bytes: &[u8], form: &TableConfig, column: Option<usize>) -> Result<Option<Separators>, Vec<String>> {
     let (Ok(mut table), Some(column)) = (Table::open(bytes, form), column) else { return Ok(None) };
     let mut seen = SeparatorDetector::default();
@@ -294,10 +296,10 @@ mod tests {
         let [thirtieth, last] = ["2026-12-30", "2027-01-02"].map(day);
         assert_eq!(rates.value(840, 10_000, thirtieth).unwrap(), 71_054);
         assert_eq!(rates.value(840, 10_000, last).unwrap(), 72_000, "the last rate counts on");
-        // 1,000 yen cost 47.125 yuan, half way between two fen: to the even one.
+        // 1,000 yen cost 47.125 yuan, exactly halfway between two fen, so it rounds to even.
         assert_eq!(rates.value(392, 1_000, last).unwrap(), 4_712);
         assert_eq!(rates.value(156, 5, last).unwrap(), 5);
-        // 100 yuan less half a percent, at 7.2.
+        // 100 yuan less a margin of 0.5%, at 7.2.
         assert_eq!(rates.exchanged(10_000, (156, 840), 5_000, last).unwrap(), 1_381);
         assert_eq!(rates.exchanged(1_381, (840, 392), 0, last).unwrap(), 2_109);
         let error = rates.value(840, 1, day("2026-12-29")).unwrap_err();

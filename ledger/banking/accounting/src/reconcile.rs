@@ -1,14 +1,15 @@
-//! Does another bank's statement agree with our account there (a nostro account)?
+//! Reconciles another bank's statement with our account at that bank (a nostro account).
 //!
-//! What the other bank credits, we debit: the account is an asset of ours. Entries are matched in two rounds:
+//! The account is our asset, so the other bank's credits are our debits. Entries are matched in two rounds:
 //!
-//! 1. by reference: the other bank tells the id, or the reference, of our transfer, and the amount is the same;
-//! 2. by amount, in the order of their days, at most so many days apart.
+//! 1. by reference: the statement quotes the id or reference of our transfer, and the amounts are equal;
+//! 2. by amount, in date order, within a maximum number of days of each other.
 //!
-//! What is open then and sums up several payments is matched once more payment by payment.
+//! Batch entries that are still unmatched are then split into their individual payments and matched again.
 //!
-//! **Invariants.** An entry is matched once, and only with one of the same amount. So what is open on either side is exactly what
-//! both balances differ by, and what they differed by before.
+//! **Invariants.** An entry is matched at most once, and only with an entry of the same amount. The unmatched
+//! entries on both sides, together with any earlier difference, therefore explain the difference between the
+//! balances exactly.
 
 use crate::bank_statement::{BankEntry, BankStatement, last_balance};
 use crate::days::date;
@@ -22,38 +23,40 @@ use fen_ledger::{Direction, Period, StatementQuery};
 use fen_terms::Day;
 use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
 
-/// An entry of ours.
+/// An entry in our ledger.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LedgerEntry {
     /// The business date on which it was booked.
     pub booked_on: Day,
-    /// What it did to the account, in minor units: above zero is a debit, for the account is ours.
+    /// The effect on the account, in minor units. Positive is a debit, because the account is our asset.
     pub amount: i128,
     /// The transfer.
     pub transfer: Transfer,
 }
 
-/// What came of it.
+/// The result of a reconciliation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Reconciliation {
-    /// The first day and the last that the statements tell of.
+    /// The first and last day that the statements cover.
     pub days: (Day, Day),
-    /// How many entries agree.
+    /// The number of matched entries.
     pub matched: usize,
-    /// The other bank has them, and we do not.
+    /// Entries that appear only in the other bank's statements.
     pub only_theirs: Vec<BankEntry>,
-    /// We have them, and the other bank does not.
+    /// Entries that appear only in our ledger.
     pub only_ours: Vec<LedgerEntry>,
-    /// What agrees, but was booked here after the last day: it is missing in our balance.
+    /// The total of matched entries that we booked after the last day, and that our balance therefore
+    /// excludes.
     pub booked_later: i128,
     /// Our balance at the end of the last day.
     pub our_balance: i128,
-    /// Theirs, where they tell it.
+    /// The other bank's balance, if the statements report it.
     pub their_balance: Option<i128>,
 }
 
 impl Reconciliation {
-    /// What the balances differ by that no open entry of these days explains: it was open before.
+    /// Returns the difference carried forward from earlier periods: the part that no unmatched entry of this
+    /// period explains.
     pub fn carried_forward(&self) -> Option<i128> {
         let theirs: i128 = self.only_theirs.iter().map(|entry| entry.amount).sum();
         let ours: i128 = self.only_ours.iter().map(|entry| entry.amount).sum();
@@ -61,16 +64,17 @@ impl Reconciliation {
         self.their_balance.map(|balance| ours - (balance - theirs))
     }
 
-    /// Whether nothing is open.
+    /// Returns whether everything is reconciled.
     pub fn is_reconciled(&self) -> bool {
         self.only_theirs.is_empty() && self.only_ours.is_empty() && self.carried_forward().unwrap_or(0) == 0
     }
 }
 
-/// Holds statements of one account against ours; entries may lie `apart` days from each other.
+/// Reconciles the statements of one account with our entries. Matching entries may be up to `tolerance_days`
+/// days from each other.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// May return any [`AccountingError`].
 pub fn reconcile(
     books: &dyn Connection,
     account: AccountId,
@@ -85,7 +89,7 @@ pub fn reconcile(
     let entry_dates =
         statements.iter().flat_map(|statement| statement.entries.iter().map(|entry| entry.booked_on));
     let closing = last_balance(statements);
-    // An opening balance may bear the day before: without entries its day is all there is.
+    // An opening balance may be dated the previous day, so its date is used only if there is no other.
     let mut days: Vec<Day> = entry_dates.chain(closing.map(|(day, _)| day)).collect();
     if days.is_empty() {
         days.extend(statements.iter().flat_map(balances));
@@ -94,7 +98,7 @@ pub fn reconcile(
     let margin = i64::from(tolerance_days);
     let search_range = (first.plus_days(-margin).unwrap_or(first), last.plus_days(margin).unwrap_or(last));
     let ours = entries(books, account, search_range)?;
-    // An entry of nothing, as banks print for a notice, has no counterpart.
+    // Zero-amount entries, which banks use for notices, have no counterpart.
     let all = statements.iter().flat_map(|statement| &statement.entries);
     let mut theirs: Vec<&BankEntry> = all.filter(|entry| entry.amount != 0).collect();
     let (mut our_unmatched, mut their_unmatched) = find_unmatched(&ours, &theirs, i32::from(tolerance_days));
@@ -132,7 +136,7 @@ fn signed(sum: DebitsAndCredits) -> Result<i128, AccountingError> {
     Ok(if side == PostingSide::Debit { amount } else { -amount })
 }
 
-/// Our entries of some days, oldest first.
+/// Returns our entries for a range of days, oldest first.
 fn entries(
     books: &dyn Connection,
     account: AccountId,
@@ -174,7 +178,8 @@ fn entries(
     }
 }
 
-/// What the other bank booked as one sum may be several transfers here: those that are open stand as their parts.
+/// Replaces unmatched batch entries with their parts: a sum that the other bank booked once may be several
+/// transfers here.
 fn split_batches<'e>(theirs: &[&'e BankEntry], unmatched_indexes: &[usize]) -> Vec<&'e BankEntry> {
     let unmatched_indexes: HashSet<usize> = unmatched_indexes.iter().copied().collect();
     let split = |(index, entry): (usize, &&'e BankEntry)| -> Vec<&'e BankEntry> {
@@ -184,7 +189,7 @@ fn split_batches<'e>(theirs: &[&'e BankEntry], unmatched_indexes: &[usize]) -> V
     theirs.iter().enumerate().flat_map(split).collect()
 }
 
-/// What has no counterpart, by place: of ours, of theirs.
+/// Returns the indexes of the unmatched entries: ours, then theirs.
 fn find_unmatched(ours: &[LedgerEntry], theirs: &[&BankEntry], tolerance_days: i32) -> (Vec<usize>, Vec<usize>) {
     let mut by_reference: HashMap<(u128, i128), Vec<usize>> = HashMap::new();
     for (index, entry) in ours.iter().enumerate().rev() {
@@ -207,8 +212,8 @@ fn find_unmatched(ours: &[LedgerEntry], theirs: &[&BankEntry], tolerance_days: i
             remaining.push(index);
         }
     }
-    // By amount, both in the order of their days: the first line takes the first transfer that is near enough, which leaves as few
-    // open as can be.
+    // Match by amount with both sides in date order. Each line takes the first transfer within the tolerance,
+    // which minimises the number of unmatched entries.
     let mut by_amount: BTreeMap<i128, VecDeque<usize>> = BTreeMap::new();
     for (index, entry) in ours.iter().enumerate().filter(|(index, _)| !matched_ours.contains(index)) {
         by_amount.entry(entry.amount).or_default().push_back(index);
@@ -222,7 +227,7 @@ fn find_unmatched(ours: &[LedgerEntry], theirs: &[&BankEntry], tolerance_days: i
             if days < -tolerance_days {
                 break;
             }
-            // What is too old for this one is too old for all that follow.
+            // A transfer that is too old for this line is too old for all later lines.
             candidates.pop_front();
             if days <= tolerance_days {
                 matched_ours.insert(our_index);

@@ -1,9 +1,9 @@
-//! Balance sheet and income statement, and the accounts behind each of their figures.
+//! The balance sheet and income statement, with drill-down to the accounts behind each amount.
 //!
-//! **Balance sheet.** What stands in the books at the end of a day, by the chart. Income and expense of a year that is not closed
-//! are its result, and belong to equity; so every currency balances by itself, which is checked each time.
-//! **Income statement.** What income and expense moved in a period, without the transfers that closed a year: the statement of a
-//! closed year stays what it was.
+//! **Balance sheet.** The ledger's balances at the end of a day, grouped by the chart. The income and expense
+//! of a year that is not yet closed form its result and belong to equity, so every currency balances on its
+//! own; this is checked every time. **Income statement.** The movement of income and expense in a period,
+//! excluding year-end closing transfers, so closing a year does not change its statement.
 
 use crate::chart::Chart;
 use crate::days::{date, ensure_not_future};
@@ -20,22 +20,23 @@ use fen_ledger::{Period, TransferSearch};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-/// What the accounts of the chart come to, by ledger and place in [`Chart::accounts`]. Accounts without an entry are left out.
+/// Chart account totals, keyed by ledger and index in [`Chart::accounts`]. Accounts without entries are
+/// omitted.
 pub type ChartTotals = BTreeMap<(u32, usize), DebitsAndCredits>;
 
 /// The balance sheet of one ledger.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BalanceSheetReport {
-    /// The currency, or another asset, by its number.
+    /// The numeric code of the currency or other asset.
     pub ledger: u32,
-    /// By place in the chart: assets, liabilities, equity.
+    /// Assets, liabilities and equity, by chart index.
     pub totals: Vec<(usize, DebitsAndCredits)>,
-    /// What income and expense come to that no closing has taken.
+    /// The total of income and expense that has not yet been closed.
     pub result: DebitsAndCredits,
 }
 
 impl BalanceSheetReport {
-    /// All of it: where debits equal credits, the sheet is balanced.
+    /// Returns the grand total. The sheet balances if its debits equal its credits.
     pub fn total(&self) -> DebitsAndCredits {
         let mut total = self.result;
         self.totals.iter().for_each(|(_, sum)| total.include(sum));
@@ -43,15 +44,15 @@ impl BalanceSheetReport {
     }
 }
 
-/// What all accounts of the chart come to at the end of a day, or so far on the business date.
+/// Returns the totals of all chart accounts at the end of a day, or so far on the current business date.
 ///
 /// # Errors
-/// Any [`AccountingFault`]; where something in the books has no place in the chart, it is refused.
+/// May return any [`AccountingError`]. The request is rejected if an account is not mapped in the chart.
 pub fn totals(books: &dyn Connection, chart: &Chart, as_of: Day) -> Result<ChartTotals, AccountingError> {
     Ok(totals_with_sources(books, chart, as_of)?.0)
 }
 
-/// The same, and what they were added up from.
+/// Returns the chart account totals together with the source balances that they were summed from.
 fn totals_with_sources(
     books: &dyn Connection,
     chart: &Chart,
@@ -75,11 +76,11 @@ fn totals_with_sources(
     Ok((totals, sources))
 }
 
-/// The same as a balance sheet shows it: what customers owe on overdrawn accounts is an asset, and not set off against what the bank
-/// owes others (IAS 32.42).
+/// Returns the totals as a balance sheet presents them: customer overdrafts are an asset and are not offset
+/// against the bank's liabilities to others (IAS 32.42).
 ///
 /// # Errors
-/// As [`figures`].
+/// Same as [`totals`].
 pub fn balances(books: &dyn Connection, chart: &Chart, as_of: Day) -> Result<ChartTotals, AccountingError> {
     let (mut totals, sources) = totals_with_sources(books, chart, as_of)?;
     let zero = fen_ledger::Total::default();
@@ -101,10 +102,10 @@ pub fn balances(books: &dyn Connection, chart: &Chart, as_of: Day) -> Result<Cha
     Ok(totals)
 }
 
-/// The place of something in the books, which must have one.
+/// Returns the chart index that a source is mapped to.
 ///
 /// # Errors
-/// Where it has none.
+/// Returns an error if the source is not mapped.
 pub fn chart_index(chart: &Chart, source: BalanceSource) -> Result<usize, AccountingError> {
     chart.index_of(source).ok_or_else(|| {
         let subject = match source {
@@ -120,7 +121,7 @@ pub fn chart_index(chart: &Chart, source: BalanceSource) -> Result<usize, Accoun
     })
 }
 
-/// The balance sheets that figures come to: one for each ledger.
+/// Groups totals into balance sheets, one per ledger.
 pub fn sheets(totals: &ChartTotals, chart: &Chart) -> Vec<BalanceSheetReport> {
     let mut sheets: BTreeMap<u32, BalanceSheetReport> = BTreeMap::new();
     for ((ledger, index), sum) in totals {
@@ -135,10 +136,10 @@ pub fn sheets(totals: &ChartTotals, chart: &Chart) -> Vec<BalanceSheetReport> {
     sheets.into_values().collect()
 }
 
-/// What income and expense moved from the first day to the last, by ledger and place.
+/// Returns the movement of income and expense from `first` to `last`, by ledger and chart index.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// May return any [`AccountingError`].
 pub fn income(
     books: &dyn Connection,
     chart: &Chart,
@@ -164,10 +165,10 @@ pub fn income(
     Ok(movement)
 }
 
-/// What the transfers that closed a year moved between two days, account by account.
+/// Returns the totals of the year-end closing transfers between two days, by account.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// May return any [`AccountingError`].
 pub fn closing_transfers(
     books: &dyn Connection,
     first: Day,
@@ -203,24 +204,26 @@ pub fn closing_transfers(
         .collect())
 }
 
-/// An account of the books behind a figure.
+/// A ledger account that contributes to a reported amount.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DrillDownAccount {
-    /// As it is now.
+    /// The account's current state.
     pub account: Account,
-    /// What it had at the end of the last day; less what it had before the first one, where a period is asked for.
+    /// The totals at the end of the last day, less the opening totals if a period was requested.
     pub sum: DebitsAndCredits,
-    /// Whether a year's close moved it in that period: its sum leaves that out.
+    /// Whether a year-end close posted to the account in the period. The sum excludes those postings.
     pub was_closed: bool,
-    /// Whether late entries count in it, or were booked in these days and count before: they stand in its statement by value dates.
+    /// Whether late entries take effect in the period, or were booked in it and take effect earlier. They
+    /// appear in the account's statement by value date.
     pub has_late_entries: bool,
 }
 
-/// The accounts of the books behind an account of the chart, by ledger and code, those with something in the period; at most
-/// `limit`, and whether there may be more. They add up to the figure: in a period, the transfers that closed a year are left out.
+/// Returns up to `limit` ledger accounts behind a chart account, ordered by ledger and code, and whether
+/// there may be more. Only accounts with postings in the period are included. They add up to the reported
+/// amount; for a period, year-end closing transfers are excluded.
 ///
 /// # Errors
-/// Any [`AccountingFault`].
+/// May return any [`AccountingError`].
 pub fn drill_down(
     books: &dyn Connection,
     chart: &Chart,
@@ -273,7 +276,8 @@ pub fn drill_down(
                 else {
                     continue;
                 };
-                // In the balance sheet an overdrawn account stands apart from the others of its code.
+                // The balance sheet shows an overdrawn account separately from the other accounts with its
+                // code.
                 let source = BalanceSource::of(&account);
                 let is_included = if sum.debits == sum.credits {
                     has_number(chart.index_of(source))
@@ -299,10 +303,11 @@ pub fn drill_down(
     Ok((found, false))
 }
 
-/// Figures of all ledgers as one, in the bank's own currency by the rates of a day. Each is rounded by itself.
+/// Consolidates the totals of all ledgers in the base currency at the rates of `day`. Each total is rounded
+/// separately.
 ///
 /// # Errors
-/// Where a rate is missing.
+/// Returns an error if a rate is missing.
 pub fn in_base_currency(totals: &ChartTotals, rates: &Rates, day: Day) -> Result<ChartTotals, AccountingError> {
     let mut consolidated = ChartTotals::new();
     for ((ledger, index), sum) in totals {

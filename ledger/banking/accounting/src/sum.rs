@@ -1,4 +1,4 @@
-//! Debits and credits, summed: each side by itself, and what one has more than the other.
+//! Debit and credit totals, kept per side, and their net balance.
 
 use fen_book::Amount;
 use fen_ledger::Total;
@@ -6,23 +6,23 @@ use fen_ledger::Total;
 /// A side of an account.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum PostingSide {
-    /// Debits are more, or neither.
+    /// Debits exceed or equal credits.
     Debit,
-    /// Credits are more.
+    /// Credits exceed debits.
     Credit,
 }
 
-/// What was debited and credited. Neither ever falls, so a movement is the difference of two of them.
+/// Cumulative debits and credits. Neither ever decreases, so a movement is the difference between two values.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct DebitsAndCredits {
-    /// All debits.
+    /// Total debits.
     pub debits: Total,
-    /// All credits.
+    /// Total credits.
     pub credits: Total,
 }
 
 impl DebitsAndCredits {
-    /// Of two amounts.
+    /// Creates totals from two amounts.
     pub fn of(debits: Amount, credits: Amount) -> Self {
         let mut sum = Self::default();
         sum.debits.add(debits);
@@ -30,36 +30,36 @@ impl DebitsAndCredits {
         sum
     }
 
-    /// Adds another.
+    /// Adds `other` to these totals.
     pub fn include(&mut self, other: &Self) {
         self.debits.include(other.debits);
         self.credits.include(other.credits);
     }
 
-    /// This one with its sides changed: added, it takes a balance back.
+    /// Returns the totals with their sides swapped. Adding the result reverses a balance.
     #[must_use]
     pub fn reversed(self) -> Self {
         Self { debits: self.credits, credits: self.debits }
     }
 
-    /// What has been added since an earlier one; `None` where that one has more.
+    /// Returns the movement since `earlier`, or `None` if `earlier` is larger on either side.
     pub fn since(mut self, earlier: &Self) -> Option<Self> {
         (self.debits.exclude(earlier.debits) && self.credits.exclude(earlier.credits)).then_some(self)
     }
 
-    /// The side that has more, and how much more.
+    /// Returns the side and amount of the net balance.
     pub fn net(&self) -> (PostingSide, Total) {
         let (mut debits, mut credits) = (self.debits, self.credits);
         if debits.exclude(credits) {
             (PostingSide::Debit, debits)
         } else {
-            // It is less than the other side, so this can be taken off.
+            // Debits are smaller than credits, so the subtraction succeeds.
             credits.exclude(debits);
             (PostingSide::Credit, credits)
         }
     }
 
-    /// Whether both sides are the same.
+    /// Returns whether debits equal credits.
     pub fn is_balanced(&self) -> bool {
         self.debits == self.credits
     }

@@ -1,4 +1,4 @@
-//! The general ledger, as a program calls it.
+//! Integration tests of the general ledger's public API.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 

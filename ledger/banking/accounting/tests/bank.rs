@@ -1,4 +1,4 @@
-//! A small bank in memory, with its chart: cash, capital, customers, a loan, and days that are closed.
+//! Test fixture: a small in-memory bank with a chart, cash, capital, customers, a loan and closed days.
 
 use fen_accounting::Chart;
 use fen_accounting::business_year::BusinessYear;
@@ -17,7 +17,7 @@ pub(crate) fn day(text: &str) -> Day {
     Day::parse(text).unwrap()
 }
 
-/// A calendar year.
+/// Returns a calendar year.
 pub(crate) fn year(year: i32) -> BusinessYear {
     BusinessYear::of(year, 1).unwrap()
 }
@@ -26,7 +26,7 @@ pub(crate) fn chart() -> Chart {
     Chart::parse(include_str!("../../../../ops/examples/gl/small-bank.toml")).unwrap()
 }
 
-/// Sends a line and expects that all of it was done.
+/// Executes a request line and asserts that every event was created.
 pub(crate) fn execute_ok(books: &dyn Connection, line: &Value) {
     let reply: Value = serde_json::from_str(&books.execute_line(&line.to_string()).unwrap()).unwrap();
     let results = reply["results"].as_array().unwrap_or_else(|| panic!("{reply}"));
@@ -46,7 +46,7 @@ pub(crate) fn close_days(books: &dyn Connection, through: &str) {
     execute_ok(books, &json!({"op": "day_end", "through": through}));
 }
 
-/// The books on 1 December 2026, with accounts and nothing in them.
+/// Returns a ledger on 1 December 2026 whose accounts have no postings.
 pub(crate) fn books() -> Ledger {
     let midnight = u64::try_from(day("2026-11-30").number()).unwrap() * 86_400_000_000_000;
     let ledger = Ledger::in_memory(Timestamp::new(midnight));

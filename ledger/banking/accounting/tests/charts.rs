@@ -1,4 +1,4 @@
-//! Charts: what has no place or two is named with its line, and with what mends it.
+//! Chart validation: missing and duplicate mappings are reported with their line and a remedy.
 
 use crate::bank::{CUSTOMER, books, chart, open};
 use fen_accounting::chart::UnmappedSource;

@@ -1,4 +1,4 @@
-//! Foreign currencies: exchange in one step, positions, revaluation, and income in dollars at the year's end.
+//! Foreign currencies: atomic exchange, positions, revaluation, and dollar income at year end.
 
 use crate::bank::{CASH, CUSTOMER, books, chart, close_days, day, open, pay, year};
 use fen_accounting::foreign_currency::income_in_functional_currency;
@@ -40,13 +40,13 @@ fn a_customer_buys_and_sells_dollars() {
     open(&books, DOLLARS, 840, 1);
     open(&books, EUROS, 978, 1);
     pay(&books, 1, (CASH, CUSTOMER), 1_000_000, 156);
-    // 7,200.00 yuan less half a percent, at 7.2: 995.00 dollars, and 36.00 yuan stay with the bank.
+    // 7,200.00 yuan less 0.5% at 7.2 buys 995.00 dollars; the bank keeps 36.00 yuan.
     let bought =
         order(&books, 100, (CUSTOMER, DOLLARS), 720_000).plan(&rates("7.2"), day("2026-12-01")).unwrap();
     assert_eq!((bought.received, bought.margin, bought.legs.len()), (99_500, 3_600, 3));
     assert!(bought.execute(&books).unwrap());
     assert!(!bought.execute(&books).unwrap(), "sent again, it is done once");
-    // Dollars for euros pass yuan; the margin is in yuan again.
+    // Dollars are exchanged for euros via yuan, and the margin is again in yuan.
     let cross_currency =
         order(&books, 101, (DOLLARS, EUROS), 50_000).plan(&rates("7.2"), day("2026-12-01")).unwrap();
     assert_eq!((cross_currency.received, cross_currency.margin, cross_currency.legs.len()), (44_775, 1_800, 4));
@@ -55,7 +55,7 @@ fn a_customer_buys_and_sells_dollars() {
     assert_eq!((sold.received, sold.margin), (68_058, 342));
     assert!(sold.execute(&books).unwrap());
     assert_eq!(balance(&books, internal::margin(base_currency).id), 3_600 + 1_800 + 342);
-    // The bank owes 400.00 dollars that it does not have, and has 2,880.00 yuan for them.
+    // The bank is short 400.00 dollars and holds 2,880.00 yuan against them.
     let found = positions(&books, base_currency).unwrap();
     assert_eq!(
         found[0].position.net(),
@@ -76,7 +76,7 @@ fn positions_are_revalued() {
     let bought =
         order(&books, 100, (CUSTOMER, DOLLARS), 720_000).plan(&rates("7.2"), day("2026-12-01")).unwrap();
     bought.execute(&books).unwrap();
-    // Dollars become dearer, and the bank owes 995.00 of them: a loss of 99.50.
+    // The dollar appreciates while the bank owes 995.00 dollars: a loss of 99.50.
     let revalued = revaluation(&books, &chart, &rates("7.3"), day("2026-12-01")).unwrap();
     assert_eq!(
         (revalued[0].market_value, revalued[0].result),
@@ -87,7 +87,8 @@ fn positions_are_revalued() {
     assert_eq!(balance(&books, internal::revaluation(base_currency).id), -9_950);
     let again = revaluation(&books, &chart, &rates("7.3"), day("2026-12-01")).unwrap();
     assert_eq!((again[0].entry, revalue(&books, base_currency, &again).unwrap()), (None, 0));
-    // In one currency the sheet balances to the fen: positions and their equivalents come to nothing.
+    // Consolidated in one currency, the sheet balances to the fen: positions and their equivalents cancel
+    // out.
     let all = totals(&books, &chart, day("2026-12-01")).unwrap();
     let consolidated = in_base_currency(&all, &rates("7.3"), day("2026-12-01")).unwrap();
     let sheet = &sheets(&consolidated, &chart)[0];
@@ -113,7 +114,7 @@ fn year_end_close_moves_foreign_income_to_the_position() {
     assert_eq!(again.execute(&books).unwrap(), (0, 2), "what is closed needs no rates any more");
 }
 
-/// Rates of 1 and of 31 December.
+/// Returns rates for 1 and 31 December.
 fn dated_rates(first: &str, last: &str) -> Rates {
     let table = format!("currency,rate,date\nUSD,{first},2026-12-01\nUSD,{last},2026-12-31\n");
     Rates::parse(Currency::from_code("CNY").unwrap(), table.as_bytes()).unwrap()
@@ -127,7 +128,7 @@ fn foreign_income_uses_transaction_date_rate() {
     open(&books, 4_200, 840, 4101);
     pay(&books, 1, (DOLLARS, 4_200), 10_000, 840);
     close_days(&books, "2026-12-30");
-    // 100.00 dollars were 700.00 yuan, and are 750.00.
+    // 100.00 dollars were worth 700.00 yuan and are now worth 750.00.
     let revalued = revaluation(&books, &chart, &rates, day("2026-12-31")).unwrap();
     assert_eq!((revalued.len(), revalued[0].result), (1, (PostingSide::Credit, 5_000)));
     assert_eq!(revalue(&books, base_currency, &revalued).unwrap(), 1);
@@ -158,7 +159,7 @@ fn missed_revaluation_is_reported_and_booked_into_the_closed_year() {
         .execute(&books)
         .unwrap();
     close_days(&books, "2026-12-31");
-    // The bank owes 995.00 dollars, which have become dearer by 0.10.
+    // The bank owes 995.00 dollars, and the rate has risen by 0.10.
     let omissions = check_period_end(&books, &chart, Some(&rates), year(2026)).unwrap();
     assert!(
         matches!(omissions[..], [Omission::Revaluation { result: (PostingSide::Debit, 9_950), .. }]),

@@ -1,4 +1,5 @@
-//! A small bank's December: the journal agrees with the trial balance, the year is closed once, and its statement stays.
+//! A small bank's December: the journal matches the trial balance, the year-end close is idempotent, and the
+//! closed year's income statement does not change.
 
 use crate::bank::{CAPITAL, CASH, CUSTOMER, FEES, STAFF, books, chart, close_days, day, execute_ok, pay, year};
 use fen_accounting::statements::{drill_down, totals, income, sheets};
@@ -8,7 +9,8 @@ use fen_connection::Connection;
 use fen_ledger::{Ledger, Total};
 use serde_json::json;
 
-/// 1,000,000.00 of capital, a customer with 50,000.00, a loan of 30,000.00, a fee of 15.00, salaries of 800.00.
+/// Builds a ledger with capital of 1,000,000.00, a customer deposit of 50,000.00, a loan of 30,000.00, a fee
+/// of 15.00 and salaries of 800.00.
 fn december() -> Ledger {
     let ledger = books();
     pay(&ledger, 1, (CASH, CAPITAL), 100_000_000, 156);
@@ -25,7 +27,7 @@ fn december() -> Ledger {
     ledger
 }
 
-/// What an account of the chart has at the end of a day.
+/// Returns the end-of-day balance of an account in the chart of accounts.
 fn balance(ledger: &dyn Connection, chart: &Chart, date: &str, number: &str) -> (PostingSide, Option<u128>) {
     let mut sum = DebitsAndCredits::default();
     for ((_, account_index), totals) in totals(ledger, chart, day(date)).unwrap() {
@@ -47,7 +49,7 @@ fn daily_journal_matches_trial_balance_movement() {
         .map(|line| (line.number, line.debit.get().unwrap(), line.credit.get().unwrap()))
         .collect();
     assert!(postings.contains(&("4100", 0, 1_500)) && postings.contains(&("5200", 80_000, 0)), "{postings:?}");
-    // Day by day, the journals come to the balances: no minor unit is lost or told twice.
+    // The daily journals add up to the balances: no minor unit is lost or counted twice.
     let mut journal_totals = std::collections::BTreeMap::<(u32, usize), DebitsAndCredits>::new();
     let mut date = day("2026-11-29");
     while date <= day("2026-12-31") {
@@ -102,7 +104,7 @@ fn year_end_close_is_idempotent_and_preserves_income_statement() {
     let count = closing.transfers.len();
     assert_eq!(closing.execute(&ledger).unwrap(), (count, 0));
     assert_eq!(close::plan(&ledger, &chart, year(2026), None).unwrap().execute(&ledger).unwrap(), (0, count));
-    // The loan earns on, and a second year is closed by itself.
+    // The loan keeps accruing interest, and the second year is closed separately.
     close_days(&ledger, "2027-12-31");
     assert_eq!(balance(&ledger, &chart, "2027-01-01", "3200"), (side, amount.get()));
     assert_eq!(income(&ledger, &chart, first, last).unwrap(), before, "the closed year is told as it was");
@@ -138,7 +140,8 @@ fn amount_drills_down_to_its_accounts() {
         drill_down(&ledger, &chart, "4000", (Some(day("2026-12-01")), day("2026-12-31")), 50).unwrap();
     assert_eq!(accounts.len(), 1, "interest income of one product: {accounts:?}");
     assert!(drill_down(&ledger, &chart, "9", (None, day("2026-12-31")), 50).is_err());
-    // Behind each figure of both years stand accounts that add up to it, on the day of the year's close as well.
+    // Each amount in both years equals the sum of its underlying accounts, including on the day of the
+    // year-end close.
     close::plan(&ledger, &chart, year(2026), None).unwrap().execute(&ledger).unwrap();
     close_days(&ledger, "2027-01-01");
     for days in [("2026-01-01", "2026-12-31"), ("2027-01-01", "2027-01-01")].map(|(a, b)| (day(a), day(b))) {
@@ -154,7 +157,7 @@ fn amount_drills_down_to_its_accounts() {
     }
 }
 
-/// The December of `docs/general-ledger.md`: what the page prints is what these books come to.
+/// Replays the December example of `docs/general-ledger.md` and checks the amounts printed there.
 #[test]
 fn documented_december_example_matches() {
     let (ledger, chart) = (books(), chart());

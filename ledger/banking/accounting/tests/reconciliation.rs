@@ -1,4 +1,4 @@
-//! Reconciliation: another bank's statement, in either format, against our account there.
+//! Reconciles a correspondent bank's statement, in either format, against our nostro account.
 
 use crate::bank::{CASH, books, close_days, day, open, pay};
 use fen_accounting::bank_statement::{MissingPart, missing_parts, read};
@@ -21,7 +21,7 @@ of theirs
 -}
 ";
 
-/// The same statement in XML.
+/// Returns the same statement in camt.053 XML.
 fn camt() -> String {
     let balance = |code: &str, day: &str, amount: &str| {
         format!(
@@ -82,7 +82,8 @@ fn unmatched_entries_explain_balance_difference() {
     open(&ledger, NOSTRO, 156, 1101);
     pay(&ledger, 500, (NOSTRO, CASH), 100_000, 156);
     close_days(&ledger, "2026-12-01");
-    // Theirs of the 2nd has our reference, and 40.00 of fees we have not booked; 30.00 of ours they have not.
+    // Their entry of the 2nd has our reference. We have not booked their fee of 40.00, and they have not
+    // booked our 30.00.
     pay(&ledger, 501, (NOSTRO, CASH), 25_000, 156);
     pay(&ledger, 502, (CASH, NOSTRO), 10_050, 156);
     pay(&ledger, 503, (CASH, NOSTRO), 3_000, 156);
@@ -94,7 +95,8 @@ fn unmatched_entries_explain_balance_difference() {
     assert_eq!(result.only_ours.iter().map(|entry| entry.transfer.id.get()).collect::<Vec<_>>(), [503]);
     assert_eq!((result.our_balance, result.their_balance, result.carried_forward()), (111_950, Some(110_950), Some(0)));
     assert!(!result.is_reconciled());
-    // What is booked on the next day is not open any more, though our balance of the last day lacks it.
+    // An entry that we book on the next day is no longer unmatched, although our balance on the statement's
+    // last day excludes it.
     pay(&ledger, 504, (CASH, NOSTRO), 4_000, 156);
     let result = reconcile(&ledger, AccountId::new(NOSTRO.into()), &statements, 5).unwrap();
     assert_eq!((result.only_theirs.len(), result.booked_later, result.carried_forward()), (0, -4_000, Some(0)));
@@ -127,11 +129,11 @@ fn batch_booked_payments_match_individually() {
         |details: &str| reconcile(&ledger, AccountId::new(NOSTRO.into()), &statement(details), 5).unwrap();
     let all_matched = reconcile_with(&(payment("99.90") + &payment("100.10")));
     assert_eq!((all_matched.matched, all_matched.only_theirs.len(), all_matched.only_ours.len()), (3, 0, 0));
-    // One of them is not ours: it alone is open.
+    // One of the payments is not in our ledger: only that one is unmatched.
     let partly_matched = reconcile_with(&(payment("99.90") + &payment("60.10") + &payment("40.00")));
     assert_eq!(partly_matched.only_theirs.iter().map(|entry| entry.amount).collect::<Vec<_>>(), [-6_010, -4_000]);
     assert_eq!(partly_matched.only_ours.iter().map(|entry| entry.transfer.id.get()).collect::<Vec<_>>(), [603]);
-    // Details that do not add up to the entry are none.
+    // Transaction details that do not add up to the entry are ignored.
     assert_eq!(reconcile_with(&(payment("99.90") + &payment("100.00"))).only_ours.len(), 2);
 }
 
@@ -150,7 +152,7 @@ fn german_structured_details_are_converted_to_text() {
     assert_eq!(entry("/TRTP/SEPA/EREF/4712/REMI/Invoice").references, ["4712"]);
 }
 
-/// A statement of 2026-12, with one entry of 5.00.
+/// Builds a statement for a day in December 2026, with one entry of 5.00.
 fn statement_for_day(day: u8, opening: &str, closing: &str) -> String {
     format!(
         ":20:S\n:25:BE68539007547034\n:60F:C2612{day:02}CNY{opening}\n:61:2612{day:02}C5,00NTRFNONREF\n:62F:C2612{day:02}CNY{closing}\n-\n"

@@ -1,9 +1,9 @@
-//! Statements as banks really write them: small ones of the shapes that their files have, each with what it says.
+//! Bank statement formats as found in practice: small samples of each variant, with the expected result.
 
 use crate::bank::day;
 use fen_accounting::bank_statement::{BankStatement, NotBooked, last_balance, read};
 
-/// Day and minor units of what each statement has.
+/// Returns the booking date and the amount in minor units of each entry, per statement.
 fn entries(file: &str) -> Vec<Vec<(String, i128)>> {
     let statements = read(file.as_bytes()).unwrap_or_else(|error| panic!("{error}\n{file}"));
     let entries_of = |statement: &BankStatement| {
@@ -12,7 +12,7 @@ fn entries(file: &str) -> Vec<Vec<(String, i128)>> {
     statements.iter().map(entries_of).collect()
 }
 
-/// An MT940 message with these lines between its balances: 100.00 before them.
+/// Builds an MT940 message with `lines` between an opening balance of 100.00 and the closing balance.
 fn message(lines: &str, closing: &str) -> String {
     format!(
         ":20:STARTUMS\n:25:00000000/0000000001\n:28C:1/1\n:60F:C260301EUR100,00\n{lines}\n:62F:{closing}\n"
@@ -22,7 +22,8 @@ fn message(lines: &str, closing: &str) -> String {
 #[test]
 fn mt940_entry_variants_are_parsed() {
     for (line, closing, booked_on, amount) in [
-        // Booking day: blank, none, impossible; a value date that only interest by months of 30 days has.
+        // Booking date: blank, missing or invalid. Also a value date that exists only under a 30-day-month
+        // interest convention.
         (":61:260302    DD12,50NMSCNONREF//", "C260302EUR87,50", "2026-03-02", -1_250),
         (":61:260302CN5,00NTRFNONREF", "C260302EUR105,00", "2026-03-02", 500),
         (":61:2603029999C5,00NTRFNONREF", "C260302EUR105,00", "2026-03-02", 500),
@@ -30,7 +31,7 @@ fn mt940_entry_variants_are_parsed() {
         (":61:2602300230DR6,00N024NONREF", "C260302EUR94,00", "2026-02-28", -600),
         (":61:260231D6,00N024NONREF", "C260302EUR94,00", "2026-02-28", -600),
         (":61:2601021231C1,00NTRFNONREF", "C260302EUR101,00", "2025-12-31", 100),
-        // Amounts: no decimals, one, many zeros in front, nothing behind them.
+        // Amounts: no decimals, one decimal, many leading zeros, nothing after the amount.
         (":61:2603020302D9,N192NONREF", "C260302EUR91,00", "2026-03-02", -900),
         (":61:2603020302C0,5NTRFNONREF", "C260302EUR100,5", "2026-03-02", 50),
         (
@@ -40,10 +41,10 @@ fn mt940_entry_variants_are_parsed() {
             -2_500,
         ),
         (":61:2603020302C7,00", "C260302EUR107,00", "2026-03-02", 700),
-        // Reversals: a credit taken back, and a debit.
+        // Reversals of a credit and of a debit.
         (":61:2603020302RCR30,00NRTINONREF", "C260302EUR70,00", "2026-03-02", -3_000),
         (":61:2603020302RD30,00NRTINONREF", "C260302EUR130,00", "2026-03-02", 3_000),
-        // A line that was broken where it was full.
+        // A line that was wrapped at the maximum line length.
         (":61:2603020302CR\n30,00N062NONREF", "C260302EUR130,00", "2026-03-02", 3_000),
     ] {
         assert_eq!(entries(&message(line, closing)), [[(booked_on.to_owned(), amount)]], "{line}");
@@ -114,7 +115,7 @@ fn interim_and_expected_entries_are_excluded_with_reason() {
         (excluded(&statements[1]), statements[1].entries.len()),
         (vec![(NotBooked::Expected, 900)], 1)
     );
-    // A statement that tells when it was made is a statement.
+    // A statement with a creation time is still a statement, not an interim report.
     let with_creation_time = message(":61:2603020302C5,00NTRFNONREF", "C260302EUR105,00")
         .replace(":60F:", ":13D:2603021730+0000\n:60F:");
     assert_eq!(read(with_creation_time.as_bytes()).unwrap()[0].entries.len(), 1);
@@ -181,11 +182,11 @@ fn camt_entry_date_falls_back_to_statement_date() {
             "{days}"
         );
     }
-    // Half past eleven at night in Greenwich is the next day where the bank is.
+    // 23:30 UTC is already the next day in the bank's time zone.
     let late = entry("BOOK", "<BookgDt><DtTm>2026-03-01T23:30:00Z</DtTm></BookgDt>");
     let local_closing = closing("<DtTm>2026-03-02T23:59:59+01:00</DtTm>");
     assert_eq!(entries(&statement(&(local_closing + &late)))[0][0].0, "2026-03-02");
-    // Without balance and day, the day on which the statement was made is all there is.
+    // Without a balance or an entry date, the statement's creation date is the only fallback.
     assert_eq!(entries(&statement(&entry("BOOK", "")))[0][0].0, "2026-03-03");
 }
 
@@ -200,7 +201,7 @@ fn camt_midnight_balance_belongs_to_previous_day() {
         last_day(&(midnight.clone() + &entry("BOOK", "<BookgDt><Dt>2026-03-30</Dt></BookgDt>"))),
         "2026-03-31"
     );
-    // Banks that write days as instants write all of them so.
+    // A bank that writes dates as midnight timestamps does so for all dates.
     assert_eq!(last_day(&(midnight.clone() + &entry_at("2026-03-31T00:00:00+02:00"))), "2026-04-01");
     assert_eq!(last_day(&(midnight + &entry_at("2026-04-01T10:00:00+02:00"))), "2026-04-01");
 }
@@ -229,7 +230,7 @@ fn camt_multiple_documents_and_other_message_types_are_handled() {
             "{message}"
         );
     }
-    // A letter in another encoding costs itself alone.
+    // A character in another encoding corrupts only that character.
     let mut bytes = statement(
         &(closing("<Dt>2026-03-02</Dt>") + &entry("BOOK", "<AddtlNtryInf>Caf? Zo\u{eb}</AddtlNtryInf>")),
     )

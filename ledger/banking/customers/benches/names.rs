@@ -1,11 +1,11 @@
-//! How long it takes to find customers by parts of their names: `cargo bench -p fen-customers -- 1000000`. A folder named behind it keeps
-//! them for the next time.
+//! Measures the latency of customer search by partial name: `cargo bench -p fen-customers -- 1000000`. Pass a
+//! directory as a further argument to keep the customers for the next run.
 
 use fen_customers::{CustomerDetails, CustomerFile, CustomerStore, DetailField};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-/// Customers that are entered at once.
+/// Number of customers inserted per batch.
 const BATCH_SIZE: u64 = 1_000;
 
 const FAMILY_NAMES: [(&str, &str); 8] = [
@@ -20,7 +20,7 @@ const FAMILY_NAMES: [(&str, &str); 8] = [
 ];
 const SYLLABLES: [&str; 10] = ["wei", "fang", "na", "min", "jing", "qiang", "lei", "jun", "yan", "jie"];
 
-/// A customer whose names follow from the number.
+/// Generates a customer whose names are derived from `number`.
 fn customer(number: u64) -> CustomerDetails {
     let hash = number.wrapping_mul(0x9e37_79b9_7f4a_7c15);
     let part = |from: u32, end: usize| usize::try_from(hash >> from & 0xffff).unwrap_or(0) % end;
@@ -33,7 +33,7 @@ fn customer(number: u64) -> CustomerDetails {
     details.with(DetailField::OtherName, &format!("{latin} {given}"))
 }
 
-/// What this process has of the machine's memory.
+/// Returns the resident memory of this process in MiB.
 fn memory_mib() -> u64 {
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap_or_default();

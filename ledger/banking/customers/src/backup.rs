@@ -1,7 +1,9 @@
-//! Copies of the customer file: what the keys open in one folder, the keys in another, where they stay for a stated time.
+//! Backups of the customer file. Encrypted records go to one directory and their keys to another, where they
+//! are retained for a configured period.
 //!
-//! Who was erased stands in older copies still, and can be read for as long as a copy of the key is there: so long, and no longer, as copies
-//! of keys are kept. Keep the two folders in different places, with different people.
+//! An erased customer is still present in older backups and can be read for exactly as long as a key backup
+//! containing their key is retained. Store the two directories in different locations, under the control of
+//! different people.
 //!
 //! ```text
 //! customers-2026-12-22T07-00-00Z.records, ....keys    "FEN CUSTOMERS 1\n", then customers without keys, or keys without content
@@ -21,33 +23,33 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// For how many days copies of keys stay, where nobody says otherwise.
+/// Default retention period of key backups, in days.
 pub const KEY_RETENTION_DAYS: u32 = 30;
 
 const MAGIC: &[u8; 16] = b"FEN CUSTOMERS 1\n";
 const FILE_PREFIX: &str = "customers-";
 const TIME_FORMAT: &str = "%Y-%m-%dT%H-%M-%SZ";
 
-/// Customers that are put back at once.
+/// Number of customers restored per batch.
 const RESTORE_BATCH_SIZE: usize = 10_000;
 
-/// Where copies lie.
+/// The backup directories.
 #[derive(Clone, Debug)]
 pub struct BackupDirs {
-    /// Of what the keys open.
+    /// The directory for encrypted records.
     pub records: PathBuf,
-    /// Of the keys.
+    /// The directory for keys.
     pub keys: PathBuf,
-    /// Under which copies of keys are encrypted, if they are.
+    /// The keys that encrypt the key backups, if any.
     pub encryption_keys: Option<Arc<Keys>>,
 }
 
-/// What a backup has done.
+/// The result of a backup.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct CustomerBackupSummary {
-    /// Customers in it.
+    /// Number of customers in the backup.
     pub customers: u64,
-    /// Older copies of keys that were destroyed.
+    /// Number of expired key backups that were deleted.
     pub expired: u64,
 }
 
@@ -56,7 +58,7 @@ fn path_error(path: &Path) -> impl FnOnce(io::Error) -> ConnectionError {
     move |error| ConnectionError::Unreachable(format!("{path}: {error}"))
 }
 
-/// The copies in a folder with the time at which each was begun, the oldest first.
+/// Lists the backups in a directory with their start times, oldest first.
 fn list_backups(dir: &Path, extension: &str) -> io::Result<Vec<(Timestamp, PathBuf)>> {
     let mut backups = Vec::new();
     for entry in fs::read_dir(dir)? {
@@ -71,10 +73,10 @@ fn list_backups(dir: &Path, extension: &str) -> io::Result<Vec<(Timestamp, PathB
     Ok(backups)
 }
 
-/// Copies all customers, and destroys copies of keys that are older than so many days.
+/// Backs up all customers and deletes key backups older than `days` days.
 ///
 /// # Errors
-/// The file does not answer, or a folder cannot be written.
+/// Returns an error if the customer file is unreachable or a directory cannot be written.
 pub fn back_up(
     file: &dyn CustomerFile,
     dirs: &BackupDirs,
@@ -120,11 +122,11 @@ pub fn back_up(
     Ok(summary)
 }
 
-/// Puts the newest copies back beside books, where later entries stay; how many customers could be read. Who was erased since has no key
-/// among them.
+/// Restores the newest backups into a ledger's customer store, keeping any newer entries, and returns the
+/// number of customers that could be decrypted. Customers erased in the meantime have no key in the backup.
 ///
 /// # Errors
-/// There are none, or they cannot be read.
+/// Returns an error if there is no backup or it cannot be read.
 pub fn restore(from: &BackupDirs, into: &CustomerStore) -> Result<u64, ConnectionError> {
     let newest = |dir: &Path, extension: &str| {
         let latest = list_backups(dir, extension).map_err(path_error(dir))?.pop().map(|(_, path)| path);
@@ -144,7 +146,7 @@ pub fn restore(from: &BackupDirs, into: &CustomerStore) -> Result<u64, Connectio
     for_each_entry(&records, None, &mut |customer| {
         let key = keys_by_entry.get(&(customer.kind as u8, customer.number)).copied();
         let customer = key.map(|key| SealedEntry { key, ..customer });
-        // Who was entered anew has another key by now.
+        // A customer who was erased and created again has a different key by now.
         if let Some(customer) = customer.filter(|customer| customer.clone().open().is_ok()) {
             restored += u64::from(customer.kind == EntryKind::Customer);
             batch.push(customer);
@@ -156,7 +158,7 @@ pub fn restore(from: &BackupDirs, into: &CustomerStore) -> Result<u64, Connectio
     Ok(restored)
 }
 
-/// A copy that is being written; it has its name once it is whole.
+/// A backup file being written. It is renamed to its final name once it is complete.
 struct PendingBackup {
     path: PathBuf,
     writer: BackupWriter,
@@ -206,7 +208,7 @@ impl PendingBackup {
     }
 }
 
-/// Goes through a copy.
+/// Calls the callback for each entry of a backup file.
 fn for_each_entry(
     path: &Path,
     keys: Option<Arc<Keys>>,
@@ -274,7 +276,7 @@ mod tests {
 
         assert_eq!(back_up(customer_file, &dirs, 30).unwrap(), CustomerBackupSummary { customers: 2, expired: 1 });
         let restored = CustomerStore::new(temp_path("restored again"), 0);
-        // Of the old records, the new keys open what was not erased.
+        // The new keys decrypt only those old records that were not erased.
         fs::remove_file(list_backups(&dirs.records, ".records").unwrap().pop().unwrap().1).unwrap();
         assert_eq!(restore(&dirs, &restored).unwrap(), 2);
         assert_eq!(names(&restored), [Some("1".to_owned()), None, Some("3".to_owned())]);

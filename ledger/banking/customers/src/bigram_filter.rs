@@ -1,13 +1,16 @@
-//! Which customers may have some letters in their names, told by a few bits of each.
+//! A bigram filter that finds, from a few bits per customer, the customers whose names may contain a
+//! substring.
 //!
-//! Every two letters that stand side by side fall into one of 128 columns, and a customer has a bit in each column of his names. Who has
-//! `wei` in a name has the bits of `we` and of `ei`: a search looks only at the names of customers who have all of its bits.
+//! Each pair of adjacent characters is hashed into one of 128 columns, and a customer has a bit set in the
+//! column of each pair in their names. A name containing `wei` sets the bits of `we` and `ei`. A search reads
+//! only the names of customers who have all of the query's bits.
 //!
-//! **Limits.** Bits say who may be meant, never who is. A single letter from `a` to `z` has no column: it is in most names.
+//! **Limits.** The filter can return false positives. A single letter from `a` to `z` has no column, because
+//! it occurs in most names.
 
-/// Columns, each some pairs of letters: 16 bytes a customer.
+/// Number of columns, each shared by several bigrams: 16 bytes per customer.
 const COLUMNS: usize = 128;
-/// Words of 64 customers in a column's part of a block: together one line of a processor's cache.
+/// Number of words, of 64 customers each, per column and block. Together they fill one CPU cache line.
 const WORDS: usize = 8;
 const WORD_BITS: usize = 64;
 
@@ -16,7 +19,7 @@ const WORD_BITS: usize = 64;
 #[repr(align(64))]
 struct ColumnBits([u64; WORDS]);
 
-/// The columns of a text's pairs, without repeats.
+/// Returns the distinct columns of the bigrams in `text`.
 pub(crate) fn columns_of(text: &str) -> Vec<usize> {
     let column = |first: char, second: char| {
         let pair = u64::from(u32::from(first)) << 32 | u64::from(u32::from(second));
@@ -32,12 +35,12 @@ pub(crate) fn columns_of(text: &str) -> Vec<usize> {
     columns
 }
 
-/// See the module. Customers are known by their places, which rise.
+/// The bigram filter; see the module documentation. Customers are identified by increasing indices.
 #[derive(Default)]
 pub(crate) struct BigramFilter(Vec<Box<[ColumnBits; COLUMNS]>>);
 
 impl BigramFilter {
-    /// A customer with these letters in his names.
+    /// Adds a customer with the given names.
     pub(crate) fn add(&mut self, index: usize, names: &str) {
         let (block, word, bit) = (index / (WORDS * WORD_BITS), index / WORD_BITS % WORDS, index % WORD_BITS);
         while self.0.len() <= block {
@@ -48,7 +51,7 @@ impl BigramFilter {
         }
     }
 
-    /// Nobody is found there any more.
+    /// Removes the customer at this index from the filter.
     pub(crate) fn remove(&mut self, index: usize) {
         if let Some(block) = self.0.get_mut(index / (WORDS * WORD_BITS)) {
             for column in block.iter_mut() {
@@ -57,7 +60,8 @@ impl BigramFilter {
         }
     }
 
-    /// The places of all who have a bit in each of these columns; without columns those of a whole block.
+    /// Returns the indices of all customers that have a bit in every given column. With no columns, returns
+    /// every index of each block.
     pub(crate) fn candidates(&self, columns: &[usize]) -> impl Iterator<Item = usize> {
         self.0.iter().enumerate().flat_map(move |(block_index, block)| {
             let mut intersection = [u64::MAX; WORDS];
@@ -73,7 +77,7 @@ impl BigramFilter {
     }
 }
 
-/// The places of the bits that are set.
+/// Returns the positions of the set bits.
 fn set_bits(bits: u64) -> impl Iterator<Item = usize> {
     let without_lowest = |bits: &u64| Some(bits & (bits - 1)).filter(|rest| *rest != 0);
     let remaining = std::iter::successors(Some(bits).filter(|bits| *bits != 0), without_lowest);

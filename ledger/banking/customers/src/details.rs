@@ -1,37 +1,37 @@
-//! What is kept of a customer: texts under the names of their fields.
+//! The personal data stored for a customer: text values keyed by field name.
 
 use fen_tabular::tidy;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The longest text of a field, in bytes.
+/// Maximum length of a field value, in bytes.
 const TEXT_BYTES_MAX: usize = 2_000;
 
 /// A field of the customer file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DetailField {
-    /// As statements and pages show it.
+    /// The name shown on statements and web pages.
     Name,
-    /// In another script, or from before.
+    /// The name in another script, or a former name.
     OtherName,
-    /// The number of an identity card, a passport, a register.
+    /// An identity card, passport or registration number.
     Identity,
-    /// Where letters go.
+    /// The postal address.
     Address,
     /// A telephone number.
     Phone,
     /// An e-mail address.
     Email,
-    /// Whatever else.
+    /// Free-form notes.
     Notes,
 }
 
 impl DetailField {
-    /// All of them, in the order in which they are shown.
+    /// All fields, in display order.
     pub const ALL: [Self; 7] =
         [Self::Name, Self::OtherName, Self::Identity, Self::Address, Self::Phone, Self::Email, Self::Notes];
 
-    /// As JSON, commands and forms name it.
+    /// Returns the field's name as used in JSON, commands and forms.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Name => "name",
@@ -45,13 +45,13 @@ impl DetailField {
     }
 }
 
-/// What is kept of one customer, or what of it is to be changed: then an empty text takes a field away. A field that a later release has
-/// stays as it is.
+/// The stored details of one customer, or an update to them, in which an empty value removes the field.
+/// Fields added by a later release are preserved.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct CustomerDetails(BTreeMap<String, String>);
 
-/// Logs get no names.
+/// Omits the values, so that personal data never reaches the logs.
 impl std::fmt::Debug for CustomerDetails {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} fields of a customer", self.0.len())
@@ -59,24 +59,24 @@ impl std::fmt::Debug for CustomerDetails {
 }
 
 impl CustomerDetails {
-    /// A field's text; empty where there is none.
+    /// Returns the value of a field, or an empty string if it is not set.
     pub fn get(&self, field: DetailField) -> &str {
         self.0.get(field.name()).map_or("", String::as_str)
     }
 
-    /// The same, with this text in a field: letters in one form, without signs that are not seen.
+    /// Returns the details with `field` set to `text`, normalised and stripped of invisible characters.
     #[must_use]
     pub fn with(mut self, field: DetailField, text: &str) -> Self {
         self.0.insert(field.name().to_owned(), sanitize(text));
         self
     }
 
-    /// Whether nothing is said.
+    /// Returns whether no field is set.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// What is wrong with it, if anything is.
+    /// Returns a message describing the first invalid field, if any.
     pub fn validation_error(&self) -> Option<String> {
         let is_known = |name: &str| DetailField::ALL.iter().any(|field| field.name() == name);
         self.0.iter().find_map(|(name, text)| {
@@ -88,12 +88,12 @@ impl CustomerDetails {
         })
     }
 
-    /// Says what `later` says, too.
+    /// Merges a later update into this one. Values in `later` take precedence.
     pub(crate) fn merge(&mut self, later: &Self) {
         self.0.extend(later.0.clone());
     }
 
-    /// Takes over what `changes` says.
+    /// Applies the update `changes`.
     pub(crate) fn apply(&mut self, changes: &Self) {
         for (name, text) in &changes.0 {
             if text.is_empty() {

@@ -1,7 +1,8 @@
-//! Entries of one kind in a folder: read, found, changed and compared with those of other nodes.
+//! A directory of entries of one kind, with operations to read, search, update and compare them with other
+//! nodes.
 //!
-//! What lies in the files is [`EntryTable`]'s matter, and who has which name [`NameIndex`]'s: both are read at the first question.
-//! **Limits.** Memory is some 80 bytes a customer, names included.
+//! [`EntryTable`] manages the files and [`NameIndex`] maps names to entries. Both are loaded on first use.
+//! **Limits.** Memory use is about 80 bytes per customer, including names.
 
 use crate::details::{CustomerDetails, DetailField};
 use crate::entry_table::EntryTable;
@@ -12,20 +13,20 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 
-/// See the module.
+/// The entries of one kind. See the module documentation.
 pub(crate) struct EntryStore {
     kind: EntryKind,
     dir: PathBuf,
-    /// Read at the first question.
+    /// Loaded on the first request.
     table: RwLock<Option<EntryTable>>,
-    /// Made by the first search. Locked after the table.
+    /// Built by the first search. Lock order: after `table`.
     names: RwLock<Option<NameIndex>>,
-    /// Tells versions of two nodes apart.
+    /// Distinguishes versions created by different nodes.
     node: u8,
 }
 
 impl EntryStore {
-    /// The entries in a folder, there or not yet; `node` is 0 beside a ledger of one machine.
+    /// Creates a store for a directory, which need not exist yet. `node` is 0 for a single-machine ledger.
     pub(crate) fn new(kind: EntryKind, dir: PathBuf, node: u64) -> Self {
         let node = u8::try_from(node & 0xff).unwrap_or(0);
         Self { kind, dir, table: RwLock::default(), names: RwLock::default(), node }
@@ -46,16 +47,17 @@ impl EntryStore {
         operation(table.as_ref().ok_or_else(|| io::Error::other("the customer file is not read"))?)
     }
 
-    /// What an entry says; `None` where there is none, or none any more.
+    /// Returns the details of an entry, or `None` if it does not exist or was erased.
     ///
     /// # Errors
-    /// It cannot be read; so with all that follow.
+    /// Returns an error if the files cannot be read. The same applies to the methods below.
     pub(crate) fn read(&self, number: u64) -> io::Result<Option<CustomerDetails>> {
         let encrypted_entries = self.with_table(|table| table.encrypted_entry(self.kind, number))?;
         encrypted_entries.filter(|encrypted_entries| !encrypted_entries.is_erased()).map(SealedEntry::open).transpose()
     }
 
-    /// The entries with these words in their names, or with this identity or telephone number, at most so many.
+    /// Returns a limited number of entries whose names contain the words of `text`, or whose identity or
+    /// telephone number equals it.
     pub(crate) fn find(&self, text: &str, limit: usize) -> io::Result<Vec<(u64, CustomerDetails)>> {
         let Some(query) = NameQuery::parse(text) else { return Ok(Vec::new()) };
         self.with_table(|table| {
@@ -74,7 +76,7 @@ impl EntryStore {
             let mut found = Vec::new();
             for (number, _) in candidates {
                 let details = table.encrypted_entry(self.kind, *number)?.map(SealedEntry::open).transpose()?;
-                // Two numbers may have one hash.
+                // Two numbers can have the same hash.
                 found
                     .extend(details.filter(|details| query.matches(details)).map(|details| (*number, details)));
             }
@@ -82,12 +84,13 @@ impl EntryStore {
         })
     }
 
-    /// A version behind the one that is known; `now` is in microseconds since 1970.
+    /// Returns a version greater than that of the existing entry. `now` is in microseconds since the Unix
+    /// epoch.
     fn next_version(&self, existing: Option<&SealedEntry>, now: u64) -> u64 {
         (now << 8 | u64::from(self.node)).max(existing.map_or(0, |existing| existing.version + 1))
     }
 
-    /// Entries as changes make them, to be put here and on other nodes.
+    /// Returns the entries that result from `changes`, to be stored here and on other nodes.
     pub(crate) fn prepare_updates(
         &self,
         changes: BTreeMap<u64, CustomerDetails>,
@@ -97,7 +100,7 @@ impl EntryStore {
             let encrypted_entries = changes.into_iter().map(|(number, changes)| {
                 let existing = table.encrypted_entry(self.kind, number)?;
                 let version = self.next_version(existing.as_ref(), now);
-                // What was erased gets another key.
+                // An entry that was erased gets a new key.
                 let key = existing.as_ref().filter(|existing| !existing.is_erased()).map(|existing| existing.key);
                 let mut details = existing.map(SealedEntry::open).transpose()?.unwrap_or_default();
                 details.apply(&changes);
@@ -111,20 +114,20 @@ impl EntryStore {
         })
     }
 
-    /// An entry as it is once it is erased; `None` where there is none.
+    /// Returns the tombstone that erases an entry, or `None` if the entry does not exist.
     pub(crate) fn prepare_erasure(&self, number: u64, now: u64) -> io::Result<Option<SealedEntry>> {
         let existing = self.with_table(|table| table.encrypted_entry(self.kind, number))?;
         let existing = existing.filter(|existing| !existing.is_erased());
         Ok(existing.map(|existing| SealedEntry::erased((self.kind, number), self.next_version(Some(&existing), now))))
     }
 
-    /// Takes what is newer than what is here; how many that were.
+    /// Stores the entries that are newer than the local ones and returns their count.
     pub(crate) fn put(&self, customers: Vec<SealedEntry>) -> io::Result<usize> {
         if customers.is_empty() {
-            // Every question comes by here: none waits for those who write.
+            // Every request passes through here, so return early instead of waiting for writers.
             return Ok(0);
         }
-        // It is read by then.
+        // Ensure that the table is loaded.
         self.with_table(|_| Ok(()))?;
         let mut guard = self.table.write().unwrap_or_else(PoisonError::into_inner);
         let table = guard.as_mut().ok_or_else(|| io::Error::other("the customer file is not read"))?;
@@ -139,7 +142,7 @@ impl EntryStore {
         let changed_rows = match table.write(&customers) {
             Ok(changed_rows) => changed_rows,
             Err(error) => {
-                // What the files have now is read anew.
+                // Force a reload of whatever the files now contain.
                 *guard = None;
                 *self.names.write().unwrap_or_else(PoisonError::into_inner) = None;
                 return Err(error);
@@ -159,17 +162,18 @@ impl EntryStore {
         Ok(customers.len())
     }
 
-    /// What this file has, as one number for each bucket: equal where two have the same.
+    /// Returns one digest per bucket. Two stores with the same entries in a bucket have the same digest for
+    /// it.
     pub(crate) fn digests(&self) -> io::Result<Vec<u64>> {
         self.with_table(|table| Ok(table.digests.clone()))
     }
 
-    /// The entries of a bucket, each with its version.
+    /// Returns the number and version of each entry in a bucket.
     pub(crate) fn versions(&self, bucket: usize) -> io::Result<Vec<(u64, u64)>> {
         self.with_table(|table| Ok(table.versions(bucket)))
     }
 
-    /// Entries as they lie here, for another node or a copy.
+    /// Returns entries in their stored, encrypted form, for another node or a backup.
     pub(crate) fn encrypted_entries(&self, numbers: &[u64]) -> io::Result<Vec<SealedEntry>> {
         self.with_table(|table| {
             numbers.iter().filter_map(|number| table.encrypted_entry(self.kind, *number).transpose()).collect()

@@ -1,13 +1,13 @@
-//! The two files of a folder's entries, and what is known of them without reading.
+//! The two files that store a directory's entries, and their in-memory index.
 //!
 //! ```text
 //! keys      "FEN CUSTOMERS 1\n", filled up to 64 bytes, then for each entry 64: number, version, place and length in `records`, key,
 //!           crc32c
 //! records   what the keys open; a change is written behind the others, and its entry then leads there
 //! ```
-//! **Invariants.** An entry leads to what is durable. What is erased is overwritten, key and content. Files are made by the first entry,
-//! not by a question.
-//! **Limits.** What was changed keeps its place, some 300 bytes a change.
+//! **Invariants.** A key entry points only to durable content. Erasure overwrites both key and content. The
+//! files are created by the first write, never by a read. **Limits.** The space of superseded records is not
+//! reclaimed: about 300 bytes per update.
 
 use crate::names::NameIndex;
 use crate::sealed::{EntryKind, SealedEntry};
@@ -18,19 +18,19 @@ use std::os::unix::fs::{DirBuilderExt as _, FileExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::thread;
 
-/// Entries fall into so many parts, by a hash of their numbers: what two nodes have is compared part by part.
+/// Number of buckets that entries are hashed into by number. Nodes compare their entries bucket by bucket.
 pub(crate) const BUCKETS: usize = 4_096;
 
 const MAGIC: &[u8; 16] = b"FEN CUSTOMERS 1\n";
 const ENTRY_BYTES: usize = 64;
 
-/// Read at once where all customers are gone through.
+/// Read-ahead size for scans of all customers.
 const READ_AHEAD_BYTES: usize = 1 << 20;
 
-/// Customers that a thread reads, at least.
+/// Minimum number of customers that one thread reads.
 const ROWS_PER_THREAD_MIN: usize = 10_000;
 
-/// Where an entry's key and content are.
+/// An entry's key and the location of its content.
 #[derive(Clone, Copy)]
 struct KeyEntry {
     number: u64,
@@ -53,7 +53,7 @@ impl KeyEntry {
         bytes
     }
 
-    /// Nothing where it was written in part only.
+    /// Decodes an entry. Returns `None` if it was only partially written.
     fn decode(bytes: &[u8]) -> Option<Self> {
         let bytes: &[u8; ENTRY_BYTES] = bytes.try_into().ok()?;
         let read_u64 = |from: usize| bytes[from..from + 8].try_into().map_or(0, u64::from_le_bytes);
@@ -73,12 +73,12 @@ impl KeyEntry {
     }
 }
 
-/// Where an entry stands.
+/// Returns the offset of a row in the `keys` file.
 fn key_offset(row: usize) -> u64 {
     (row as u64 + 1) * ENTRY_BYTES as u64
 }
 
-/// Reads forward through a file in large steps.
+/// Reads a file sequentially with a large read-ahead buffer.
 struct ForwardReader<'a> {
     file: &'a File,
     buffer_offset: u64,
@@ -109,24 +109,24 @@ impl<'a> ForwardReader<'a> {
     }
 }
 
-/// A customer's number, and which version of it is here.
+/// A customer's number and the locally stored version.
 pub(crate) type EntryVersion = (u64, u64);
 
-/// What one knows without reading.
+/// The in-memory index of the files.
 pub(crate) struct EntryTable {
-    /// `keys` and `records`; none before the first customer.
+    /// The `keys` and `records` files; `None` until the first customer is written.
     files: Option<(File, File)>,
-    /// By the places of their entries.
+    /// Number and version of each entry, indexed by row.
     pub(crate) rows: Vec<EntryVersion>,
-    /// The rows of each bucket, by the numbers of their entries.
+    /// The rows of each bucket, sorted by entry number.
     buckets: Vec<Vec<u32>>,
-    /// Equal for a bucket where two tables have the same.
+    /// One digest per bucket, equal in two tables that have the same entries in that bucket.
     pub(crate) digests: Vec<u64>,
-    /// Where the next content is written.
+    /// The offset in `records` at which the next content is written.
     end: u64,
 }
 
-/// Numbers that are alike fall apart: the finisher of splitmix64.
+/// Hashes a number so that similar numbers are spread apart, using the splitmix64 finaliser.
 fn hash(number: u64) -> u64 {
     let hash = (number ^ number >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let hash = (hash ^ hash >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -179,7 +179,7 @@ impl EntryTable {
         let mut table = Self { rows: Vec::with_capacity(count), end, ..Self::default() };
         let mut reader = ForwardReader::new(&keys);
         for row in 0..count {
-            // One that was written in part only is nobody's; other nodes have the customer.
+            // A partially written entry belongs to no customer. Other nodes still have that customer.
             let entry = KeyEntry::decode(reader.read(key_offset(row), ENTRY_BYTES)?);
             let entry_version = entry.map_or((0, 0), |entry| (entry.number, entry.version));
             table.rows.push(entry_version);
@@ -197,12 +197,12 @@ impl EntryTable {
         Ok(table)
     }
 
-    /// The two files, made where there are none.
+    /// Creates the two files if they do not exist.
     pub(crate) fn create(&mut self, dir: &Path) -> io::Result<()> {
         if self.files.is_none() {
             DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
             let temp_path = dir.join("keys.draft");
-            // What was begun and has no keys is nothing.
+            // Without a `keys` file, leftovers of an interrupted creation can be discarded.
             for leftover in [&temp_path, &dir.join("records")] {
                 let _ignored = std::fs::remove_file(leftover);
             }
@@ -219,7 +219,7 @@ impl EntryTable {
         Ok(())
     }
 
-    /// Where an entry's row stands in its bucket, or would stand.
+    /// Returns the position of an entry's row in its bucket, or the position at which to insert it.
     fn find_in_bucket(&self, number: u64) -> Result<usize, usize> {
         self.buckets[bucket_of(number)].binary_search_by_key(&number, |row| self.rows[to_index(*row)].0)
     }
@@ -228,7 +228,7 @@ impl EntryTable {
         self.find_in_bucket(number).ok().map(|position| to_index(self.buckets[bucket_of(number)][position]))
     }
 
-    /// The entries of a bucket by their numbers, each with its version.
+    /// Returns the number and version of each entry in a bucket, sorted by number.
     pub(crate) fn versions(&self, bucket: usize) -> Vec<EntryVersion> {
         self.buckets.get(bucket).into_iter().flatten().map(|row| self.rows[to_index(*row)]).collect()
     }
@@ -250,7 +250,8 @@ impl EntryTable {
         Ok(Some(SealedEntry { kind, number, version, key, content }))
     }
 
-    /// Reads the names of some rows. What is damaged is passed over: its customer is found by number, and told so there.
+    /// Indexes the names of a range of rows. Corrupt entries are skipped: a lookup by customer number reports
+    /// the corruption.
     fn names(&self, kind: EntryKind, rows: Range<usize>) -> io::Result<NameIndex> {
         let mut index = NameIndex::default();
         let Some((keys, records)) = &self.files else { return Ok(index) };
@@ -284,7 +285,7 @@ impl EntryTable {
 }
 
 impl EntryTable {
-    /// Writes customers, none of them older than what is here; the row of each.
+    /// Writes customers and returns the row of each. None may be older than its stored version.
     pub(crate) fn write(&mut self, customers: &[SealedEntry]) -> io::Result<Vec<u32>> {
         let Some((keys, records)) = &self.files else { return Err(io::ErrorKind::NotFound.into()) };
         let mut content = Vec::new();
@@ -317,7 +318,7 @@ impl EntryTable {
                 let previous = std::mem::replace(&mut self.rows[row_index], (number, version));
                 self.digests[bucket] ^= digest_of(previous);
                 if row_index >= first_new {
-                    // The same customer stands twice among these.
+                    // The same customer occurs twice in this batch.
                     let from = (row_index - first_new) * ENTRY_BYTES;
                     appended[from..from + ENTRY_BYTES].copy_from_slice(&entry);
                 } else {
@@ -335,7 +336,7 @@ impl EntryTable {
     }
 }
 
-/// What an erased customer's key opened goes, too.
+/// Overwrites the previous content of an erased customer with zeros.
 fn overwrite_erased((keys, records): (&File, &File), row: usize, customer: &SealedEntry) -> io::Result<()> {
     if !customer.is_erased() {
         return Ok(());

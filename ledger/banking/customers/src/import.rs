@@ -1,8 +1,9 @@
-//! Customers from a CSV, as people and spreadsheets save them: columns are known by the names that they usually bear, in English, Chinese
-//! and German.
+//! Imports customers from CSV files as saved by users and spreadsheets. Columns are recognised by their usual
+//! names in English, Chinese and German.
 //!
-//! Several columns of one field are joined, as street and city are to an address, and a first name to a last one. A row that gives a number
-//! another name than a row above it is refused, and so is an identity number that a spreadsheet has rounded.
+//! Several columns of one field are joined: street and city into an address, first and last name into a name.
+//! A row is rejected if an earlier row has the same number with a different name, or if a spreadsheet has
+//! rounded its identity number.
 
 use crate::details::{CustomerDetails, DetailField};
 use fen_tabular::{
@@ -12,7 +13,7 @@ use std::collections::HashMap;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::Read;
 
-/// What a column holds.
+/// The meaning of a column.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum CustomerColumn {
     Number,
@@ -21,7 +22,8 @@ enum CustomerColumn {
     Field(DetailField),
 }
 
-/// The names of columns, folded. Of several columns for the number, the first name here counts.
+/// The recognised column names, case-folded. If several columns could be the customer number, the first name
+/// in this list wins.
 const COLUMNS: &[(CustomerColumn, &[&str])] = &[
     (
         CustomerColumn::Number,
@@ -185,34 +187,34 @@ const COLUMNS: &[(CustomerColumn, &[&str])] = &[
     ),
 ];
 
-/// A customer as a row has him.
+/// A customer parsed from one row.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ImportedRow {
-    /// Where the row begins, counted from 1.
+    /// The 1-based line on which the row starts.
     pub line: u64,
     /// The customer's number.
     pub customer: u64,
-    /// What is to be kept; fields whose cells are empty are left as they are.
+    /// The details to store. Fields whose cells are empty are left unchanged.
     pub details: CustomerDetails,
 }
 
-/// See the module.
+/// A CSV reader for customers. See the module documentation.
 pub struct CustomerImport<R> {
     table: Table<R>,
     number: usize,
-    /// The others, in the order in which their texts are joined.
+    /// The columns other than the number, in the order in which their values are joined.
     columns: Vec<(usize, CustomerColumn)>,
-    /// Columns that nothing is taken from.
+    /// Unrecognised columns, which are ignored.
     unknown: Vec<String>,
-    /// The names of the rows before, each as a number, with their lines.
+    /// The name hash and line of each customer number in the previous rows.
     names: HashMap<u64, (u64, u64)>,
 }
 
 impl<R: Read> CustomerImport<R> {
-    /// Finds the columns.
+    /// Reads the header and identifies the columns.
     ///
     /// # Errors
-    /// In words, which are missing, or why the file cannot be read.
+    /// Returns an error message if a required column is missing or the file cannot be read.
     pub fn open(reader: R, encoding: Option<TextEncoding>) -> Result<Self, String> {
         let names = COLUMNS.iter().flat_map(|(_, names)| names.iter().map(|name| (*name).to_owned()));
         let form =
@@ -229,7 +231,7 @@ impl<R: Read> CustomerImport<R> {
                 continue;
             }
             if *column != CustomerColumn::Field(DetailField::Address) {
-                // Of an address, what is wider comes last, however the file has it.
+                // Address parts are ordered from specific to general, regardless of the file's column order.
                 indices.sort_unstable();
             }
             columns.extend(indices.into_iter().map(|column_index| (column_index, *column)));
@@ -255,15 +257,16 @@ impl<R: Read> CustomerImport<R> {
         Ok(Self { table, number, columns, unknown, names: HashMap::new() })
     }
 
-    /// The columns whose names say nothing that a customer has: what stands there is not kept.
+    /// Returns the columns that match no customer field. Their values are not stored.
     pub fn unknown_columns(&self) -> &[String] {
         &self.unknown
     }
 
-    /// The next customer; `None` at the end.
+    /// Returns the next customer, or `None` at the end of the file.
     ///
     /// # Errors
-    /// The line, and what is wrong there. Asked again, it goes on with the next row, if one can be read.
+    /// Returns the line number and a message if the row is invalid. The next call continues with the
+    /// following row, if it can be read.
     pub fn next_row(&mut self) -> Result<Option<ImportedRow>, (u64, String)> {
         let row = self.table.next_row().map_err(|error| (error.line(), error_message(&error)))?;
         let Some(row) = row else { return Ok(None) };
@@ -331,7 +334,8 @@ fn error_message(error: &TableError) -> String {
     }
 }
 
-/// A name of one cell, or of its parts: Chinese ones begin with the family's and have no blank.
+/// Returns the name from a single cell or from its parts. Chinese names start with the family name and have
+/// no space.
 fn name_of(cells: &[(CustomerColumn, &str)]) -> String {
     let cell_of = |target: CustomerColumn| {
         cells.iter().find(|(column, _)| *column == target).map_or("", |(_, cell)| *cell)
@@ -345,13 +349,14 @@ fn name_of(cells: &[(CustomerColumn, &str)]) -> String {
     if is_chinese { format!("{last}{first}") } else { format!("{first} {last}").trim().to_owned() }
 }
 
-/// Digits that a spreadsheet keeps of a number; it writes zeros for the others.
+/// Number of significant digits that a spreadsheet preserves. It replaces the rest with zeros.
 const SPREADSHEET_PRECISION_DIGITS: usize = 15;
 
-/// Identity numbers, without what programs write behind whole numbers.
+/// Returns the identity numbers, without the decimals that programs append to integers.
 ///
 /// # Errors
-/// Where a spreadsheet has rounded one. Of numbers with less than 18 digits too many end so by themselves.
+/// Returns an error if a spreadsheet has rounded a number. Numbers with fewer than 18 digits are not checked,
+/// because too many valid ones end in zeros.
 fn identity_of(cells: &[(CustomerColumn, &str)]) -> Result<String, String> {
     let plain = |(_, cell): &(CustomerColumn, &str)| match plain_number(cell) {
         Some((digits, IntegerFormat::WithDecimals)) => digits.into_owned(),
@@ -370,14 +375,14 @@ fn identity_of(cells: &[(CustomerColumn, &str)]) -> Result<String, String> {
     }
 }
 
-/// Whether the last digit is the check digit of a Chinese identity card (GB 11643).
+/// Returns whether the last digit is a valid check digit of a Chinese identity card number (GB 11643).
 fn is_identity_card(number: &str) -> bool {
     const WEIGHTS: [u32; 18] = [7, 9, 10, 5, 8, 4, 2, 1, 6, 3, 7, 9, 10, 5, 8, 4, 2, 1];
     let digits = number.bytes().map(|byte| u32::from(byte - b'0'));
     number.len() == 18 && digits.zip(WEIGHTS).map(|(digit, weight)| digit * weight).sum::<u32>() % 11 == 1
 }
 
-/// A customer's number, as programs and spreadsheets write it again.
+/// Parses a customer number, accepting the formats that programs and spreadsheets produce.
 fn number(cell: &str) -> Result<u64, String> {
     if is_scientific_notation(cell) {
         return Err(format!("'{cell}' was shortened by a spreadsheet: save the column as text"));
@@ -394,7 +399,7 @@ mod tests {
 
     use super::*;
 
-    /// Number, name and address of all rows, or the faults.
+    /// Returns the number, name and address of each row, or its error.
     fn rows(text: &str) -> Vec<String> {
         let mut import = CustomerImport::open(text.as_bytes(), None).unwrap();
         let mut rows = Vec::new();

@@ -1,21 +1,23 @@
-//! The customer file beside the books: names, addresses, identity numbers, contacts and notes.
+//! The customer file, stored alongside the ledger: names, addresses, identity numbers, contact details and
+//! notes.
 //!
-//! The books know customers by number. What a person is called never enters their log, which nobody can shorten; it lies here, encrypted
-//! under a key for each customer. Destroying the key erases the customer, wherever copies of the rest may lie.
+//! The ledger identifies customers by number only. Personal data never enters its append-only log. It is
+//! stored here instead, encrypted with a separate key for each customer. Destroying the key erases the
+//! customer, even from copies of the encrypted data.
 //!
-//! | where | what |
+//! | module | contents |
 //! |---|---|
-//! | `details` | what is kept of a customer, by the names of its fields |
-//! | `sealed` | the same under the customer's key, as it lies on disk and travels between nodes |
-//! | `entries`, `entry_table` | what lies in a folder: keys apart from the rest |
-//! | `store` | the file of one ledger or node: customers, and what payments by hand are for |
-//! | `names`, `letter_pairs` | the index by name, in memory only |
-//! | `request` | what can be asked, alike of a folder and of a cluster |
-//! | `import` | customers from a CSV |
-//! | `backup` | copies, the keys' apart from the others and for a stated time |
+//! | `details` | the data stored for a customer, keyed by field name |
+//! | `sealed` | the same data encrypted with the customer's key, as stored on disk and sent between nodes |
+//! | `entries`, `entry_table` | the on-disk storage, with keys separate from records |
+//! | `store` | the customer file of one ledger or node: customers, and the purposes of manual payments |
+//! | `names`, `bigram_filter` | the name index, in memory only |
+//! | `request` | the requests, which are the same for a local directory and a cluster |
+//! | `import` | CSV import of customers |
+//! | `backup` | backups, with keys stored separately and retained for a configured period |
 //!
-//! **Invariants.** A later version of a customer takes the place of an earlier one, in whatever order they come; so nodes that tell each
-//! other what they have end with the same. What was erased stays so until it is entered anew.
+//! **Invariants.** A later version of a customer replaces an earlier one regardless of arrival order, so
+//! nodes that exchange their entries converge. An erased customer stays erased until created again.
 
 pub mod backup;
 mod details;

@@ -1,14 +1,14 @@
-//! The index by name: any part of a name is found.
+//! The name index, which supports search by any substring of a name.
 //!
-//! Names lie one behind the other in some large pieces. A few bits of each customer ([`LetterPairs`]) say whose names may have the letters
-//! that are looked for; only those are read. Identity numbers and telephone numbers are found whole, by a hash of each. Nothing of it is
-//! written to a disk.
+//! Names are concatenated in a few large chunks. A few bits per customer ([`BigramFilter`]) select the
+//! candidates whose names may contain the query, and only those are read. Identity and telephone numbers
+//! match only in full, by hash. The index is never written to disk.
 //!
 //! ```text
 //! \n wangwei \n 王伟 \n anna \n ...        letters and digits alone, folded, without accents
 //! ```
-//! **Limits.** A name is found by parts that stand in it as they are typed: 张 does not find 張, and Zhang finds 张伟 only where the customer's
-//! other name says so. An identity or telephone number has a digit.
+//! **Limits.** Matching is literal: 张 does not match 張, and Zhang matches 张伟 only if the customer's other
+//! name contains it. An identity or telephone number must contain a digit.
 
 use crate::details::{CustomerDetails, DetailField};
 use crate::bigram_filter::{BigramFilter, columns_of};
@@ -20,16 +20,16 @@ use std::thread;
 use unicode_normalization::UnicodeNormalization as _;
 use unicode_normalization::char::is_combining_mark;
 
-/// Between names.
+/// The separator between names.
 const SEPARATOR: u8 = b'\n';
 
-/// Names in a piece, in bytes: threads share the pieces.
+/// Size of a chunk of names, in bytes. Chunks are divided among threads.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// Numbers with fewer signs are no identity's and no telephone's.
+/// Minimum length of an identity or telephone number.
 const NUMBER_LENGTH_MIN: usize = 5;
 
-/// A text as it is compared: its letters and digits, folded, without accents.
+/// Normalises text for comparison: only letters and digits, case-folded and without accents.
 fn normalize(text: &str) -> String {
     let is_plain = |character: char| character.is_ascii() || ('\u{4e00}'..='\u{9fff}').contains(&character);
     let mut characters = if text.chars().all(is_plain) {
@@ -41,36 +41,36 @@ fn normalize(text: &str) -> String {
     characters
 }
 
-/// What stands for a number that is found whole; 0 for none.
+/// Returns the hash used to match a number in full, or 0 if the text is not such a number.
 fn hash_number(number: &str) -> u32 {
     let number = normalize(number);
     let is_number = number.len() >= NUMBER_LENGTH_MIN && number.contains(char::is_numeric);
     if is_number { crc32c::crc32c(number.as_bytes()).max(1) } else { 0 }
 }
 
-/// What somebody looks for.
+/// A search query.
 pub(crate) struct NameQuery {
-    /// All of it in one.
+    /// The entire query, normalised.
     full_text: String,
-    /// Each stands somewhere in the names.
+    /// The words, each of which must occur somewhere in the names.
     words: Vec<String>,
     number_hash: u32,
 }
 
 impl NameQuery {
-    /// Nothing, where the text has no letter and no digit.
+    /// Parses a query. Returns `None` if the text has no letter or digit.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let mut words: Vec<String> = text
             .split(|character: char| !character.is_alphanumeric())
             .map(normalize)
             .filter(|word| !word.is_empty())
             .collect();
-        // The longest one is looked for first: it is in the fewest names.
+        // Search for the longest word first: it occurs in the fewest names.
         words.sort_by_key(|word| std::cmp::Reverse(word.len()));
         (!words.is_empty()).then(|| Self { full_text: normalize(text), words, number_hash: hash_number(text) })
     }
 
-    /// Whether a customer is among those who are looked for.
+    /// Returns whether a customer matches the query.
     pub(crate) fn matches(&self, details: &CustomerDetails) -> bool {
         let names =
             [DetailField::Name, DetailField::OtherName].map(|field| normalize(details.get(field))).join("\n");
@@ -81,15 +81,15 @@ impl NameQuery {
     }
 }
 
-/// Some names, each with the row of its customer.
+/// A chunk of names, each with its customer's row.
 struct NameChunk {
     text: Vec<u8>,
-    /// Where each customer's names begin, at the sign before them.
+    /// The offset of the separator that precedes each customer's names.
     starts: Vec<u32>,
     rows: Vec<u32>,
-    /// The lowest and the highest of them.
+    /// The lowest and highest row.
     bounds: (u32, u32),
-    /// Of the identity number and the telephone number.
+    /// Hashes of the identity number and the telephone number.
     number_hashes: Vec<[u32; 2]>,
     bigrams: BigramFilter,
 }
@@ -112,7 +112,8 @@ impl NameChunk {
         self.starts.get(position).map_or(end, to_offset)..end + 1
     }
 
-    /// The customers whose names hold all of this, until there are `most` from all pieces.
+    /// Returns the customers whose names contain all of `parts`, stopping once the matches from all chunks
+    /// reach the limit.
     fn scan(&self, parts: &NameParts<'_>, (found, limit): (&AtomicUsize, usize)) -> Vec<u32> {
         let mut rows = Vec::new();
         for position in self.bigrams.candidates(&parts.columns) {
@@ -129,7 +130,7 @@ impl NameChunk {
     }
 }
 
-/// Texts that stand in a customer's names, each somewhere.
+/// Substrings that must all occur somewhere in a customer's names.
 struct NameParts<'a> {
     finders: Vec<Finder<'a>>,
     columns: Vec<usize>,
@@ -144,7 +145,7 @@ impl<'a> NameParts<'a> {
     }
 }
 
-/// See the module.
+/// The name index. See the module documentation.
 #[derive(Default)]
 pub(crate) struct NameIndex(Vec<NameChunk>);
 
@@ -170,13 +171,13 @@ impl NameIndex {
         chunk.number_hashes.push([DetailField::Identity, DetailField::Phone].map(|field| hash_number(details.get(field))));
     }
 
-    /// Takes over what another thread has read.
+    /// Merges an index built by another thread.
     pub(crate) fn merge(&mut self, other: Self) {
         self.0.extend(other.0);
     }
 
-    /// Takes these rows out, which rise; nothing of their names stays in memory. Pieces without any of them are not looked through: new
-    /// customers are in none.
+    /// Removes the given rows, which must be sorted, and wipes their names from memory. Chunks that contain
+    /// none of them are not scanned; new customers are in no chunk.
     pub(crate) fn remove(&mut self, removed: &[u32]) {
         for chunk in &mut self.0 {
             let (first, last) = chunk.bounds;
@@ -195,7 +196,7 @@ impl NameIndex {
         }
     }
 
-    /// The rows of customers who are looked for, at most so many: those who are called just so first, then those whose names begin so.
+    /// Returns a limited number of matching rows: exact name matches first, then prefix matches.
     pub(crate) fn find(&self, query: &NameQuery, limit: usize) -> Vec<u32> {
         let words: Vec<&str> = query.words.iter().map(String::as_str).collect();
         let mut found = self.by_number(query.number_hash, limit);

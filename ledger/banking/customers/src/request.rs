@@ -1,82 +1,86 @@
-//! What can be asked of the customer file, alike of a folder and of a cluster.
+//! Requests to the customer file. They are the same for a local directory and for a cluster.
 
 use crate::details::CustomerDetails;
 use fen_connection::ConnectionError;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 
-/// Customers in one request, at most.
+/// The maximum number of customers in one request.
 const CUSTOMERS_MAX: usize = 1_000;
 
-/// The half of a payment's id by which the customer file keeps what the payment is for.
+/// Returns the lower half of a payment's id, the key under which the customer file stores the payment's
+/// purpose.
 pub fn text_key(payment: u128) -> u64 {
     u64::try_from(payment & u128::from(u64::MAX)).unwrap_or_default()
 }
 
-/// A question or a change, in the JSON of `fen_access::request`.
+/// A query or an update, in the JSON format of `fen_access::request`.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum CustomerRequest {
-    /// What these customers are called; answered by [`CustomerReply::Names`].
+    /// Looks up the names of these customers. The reply is [`CustomerReply::Names`].
     Names(Vec<u64>),
-    /// Who has these words in their names, or this identity or telephone number; answered by [`CustomerReply::Found`].
+    /// Searches for customers by words in their name, identity number or telephone number. The reply is
+    /// [`CustomerReply::Found`].
     Find {
-        /// As somebody typed it.
+        /// The search text, as entered by the user.
         text: String,
-        /// At most so many.
+        /// The maximum number of results.
         limit: usize,
     },
-    /// All that is kept of a customer; answered by [`CustomerReply::Details`].
+    /// Reads all stored details of a customer. The reply is [`CustomerReply::Details`].
     Read(u64),
-    /// Enters customers, or changes the fields that are named: an empty text takes one away. Answered by [`CustomerReply::Done`].
+    /// Creates customers or updates the specified fields. An empty string clears a field. The reply is
+    /// [`CustomerReply::Done`].
     Change(Vec<(u64, CustomerDetails)>),
-    /// Destroys a customer's key, and those of what he wrote; answered by [`CustomerReply::Done`].
+    /// Destroys a customer's key and the keys of their payment texts. The reply is [`CustomerReply::Done`].
     Erase(u64),
-    /// What payments are for, by the lower halves of their ids; answered by [`CustomerReply::Names`].
+    /// Looks up the purposes of payments by the lower halves of their ids. The reply is
+    /// [`CustomerReply::Names`].
     Purposes(Vec<u64>),
-    /// Says what a payment is for; answered by [`CustomerReply::Done`].
+    /// Records the purpose of a payment. The reply is [`CustomerReply::Done`].
     Explain {
-        /// The lower half of its id.
+        /// The lower half of the payment's id.
         payment: u64,
-        /// The customer who pays, with whom the text goes.
+        /// The paying customer. Erasing the customer also erases the text.
         payer: u64,
-        /// As he said it.
+        /// The purpose, as given by the payer.
         text: String,
     },
-    /// The entries of a bucket with their keys, for a backup; answered by [`CustomerReply::Copied`].
+    /// Exports a bucket's entries with their keys, for a backup. The reply is [`CustomerReply::Copied`].
     Copy(usize),
 }
 
-/// A customer who was found.
+/// A customer returned by a search.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 pub struct FoundCustomer {
     /// The customer's number.
     pub customer: u64,
-    /// All that is kept of him.
+    /// All stored details of the customer.
     pub details: CustomerDetails,
 }
 
-/// The answer to a [`CustomerRequest`].
+/// The response to a [`CustomerRequest`].
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(rename_all = "snake_case")]
 pub enum CustomerReply {
-    /// In the order of the numbers; `None` for who has no entry.
+    /// One text per requested number, in order, or `None` if there is no entry.
     Names(Vec<Option<String>>),
-    /// Who is called just so comes first.
+    /// The matching customers, with exact name matches first.
     Found(Vec<FoundCustomer>),
-    /// `None` for who has no entry.
+    /// The details, or `None` if the customer has no entry.
     Details(Option<CustomerDetails>),
-    /// It is done.
+    /// The update was applied.
     Done {
-        /// Nodes that have yet to hear of it, each with the reason.
+        /// The nodes that have not received the update yet, each with the reason.
         missing: Vec<String>,
     },
-    /// As [`SealedEntry::encode`](crate::SealedEntry::encode) writes them, in base64.
+    /// Entries in the format of [`SealedEntry::encode`](crate::SealedEntry::encode), in base64.
     Copied(String),
 }
 
 impl CustomerRequest {
-    /// What is wrong with it as a whole, if anything is.
+    /// Validates the request as a whole. Returns an error message if it is invalid.
     pub fn validation_error(&self) -> Option<String> {
         let count = match self {
             Self::Names(numbers) | Self::Purposes(numbers) => numbers.len(),
@@ -88,12 +92,12 @@ impl CustomerRequest {
     }
 }
 
-/// The customer file of a bank, wherever it lies.
+/// A bank's customer file, either local or on a cluster.
 pub trait CustomerFile: Send + Sync {
-    /// Answers a question, or makes a change.
+    /// Executes a query or an update.
     ///
     /// # Errors
-    /// Where it is refused, or cannot be answered.
+    /// Returns an error if the request is rejected or cannot be served.
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError>;
 }
 
@@ -102,10 +106,10 @@ fn response_mismatch() -> ConnectionError {
 }
 
 impl dyn CustomerFile + '_ {
-    /// What these customers are called; who has no entry is left out.
+    /// Looks up the names of these customers. Customers without an entry are omitted.
     ///
     /// # Errors
-    /// As [`CustomerFile::ask`]; so with all that follow.
+    /// See [`CustomerFile::execute`].
     pub fn names(&self, customers: &[u64]) -> Result<HashMap<u64, String>, ConnectionError> {
         let mut by_customer = HashMap::new();
         for chunk in customers.chunks(CUSTOMERS_MAX) {
@@ -117,10 +121,10 @@ impl dyn CustomerFile + '_ {
         Ok(by_customer)
     }
 
-    /// What payments are for, by the lower halves of their ids, in their order.
+    /// Looks up the purposes of payments by the lower halves of their ids, in order.
     ///
     /// # Errors
-    /// See above.
+    /// See `CustomerFile`.
     pub fn purposes(&self, payments: &[u64]) -> Result<Vec<Option<String>>, ConnectionError> {
         let mut results = Vec::new();
         for chunk in payments.chunks(CUSTOMERS_MAX) {
@@ -132,10 +136,10 @@ impl dyn CustomerFile + '_ {
         Ok(results)
     }
 
-    /// Who has these words in their names.
+    /// Searches for customers whose names contain these words.
     ///
     /// # Errors
-    /// See above.
+    /// See `CustomerFile`.
     pub fn find(&self, text: &str, limit: usize) -> Result<Vec<FoundCustomer>, ConnectionError> {
         let CustomerReply::Found(found) = self.execute(CustomerRequest::Find { text: text.to_owned(), limit })?
         else {
@@ -144,10 +148,10 @@ impl dyn CustomerFile + '_ {
         Ok(found)
     }
 
-    /// All that is kept of a customer.
+    /// Returns all stored details of a customer.
     ///
     /// # Errors
-    /// See above.
+    /// See `CustomerFile`.
     pub fn details(&self, customer: u64) -> Result<Option<CustomerDetails>, ConnectionError> {
         let CustomerReply::Details(details) = self.execute(CustomerRequest::Read(customer))? else {
             return Err(response_mismatch());
@@ -155,10 +159,10 @@ impl dyn CustomerFile + '_ {
         Ok(details)
     }
 
-    /// Enters or changes customers; names nodes that have yet to hear of it.
+    /// Creates or updates customers. Returns the nodes that have not received the update yet.
     ///
     /// # Errors
-    /// See above.
+    /// See `CustomerFile`.
     pub fn change(&self, changes: Vec<(u64, CustomerDetails)>) -> Result<Vec<String>, ConnectionError> {
         let CustomerReply::Done { missing } = self.execute(CustomerRequest::Change(changes))? else {
             return Err(response_mismatch());
@@ -166,10 +170,10 @@ impl dyn CustomerFile + '_ {
         Ok(missing)
     }
 
-    /// Destroys a customer's key; names nodes that have yet to do so.
+    /// Destroys a customer's key. Returns the nodes that have not destroyed it yet.
     ///
     /// # Errors
-    /// See above.
+    /// See `CustomerFile`.
     pub fn erase(&self, customer: u64) -> Result<Vec<String>, ConnectionError> {
         let CustomerReply::Done { missing } = self.execute(CustomerRequest::Erase(customer))? else {
             return Err(response_mismatch());

@@ -1,52 +1,53 @@
-//! A customer's details, or the text of a payment, under a key of its own, as it lies on disk and travels between nodes.
+//! A customer's details or a payment's text, encrypted under its own key. The same format is used on disk and
+//! between nodes.
 //!
 //! ```text
 //! kind 1 byte, number 8, version 8, key 32, length of the rest 4; then nonce 12, what AES-256-GCM made of the JSON, mark 16
 //! ```
-//! **Invariants.** The key is drawn once for an entry and is nobody else's; each version has a nonce of its own. An entry does not open in
-//! another one's place. One that was erased has neither key nor content.
+//! **Invariants.** Each entry has a unique key, generated once, and each version has its own nonce. An entry
+//! cannot be decrypted under another entry's kind or number. An erased entry has neither key nor content.
 
 use crate::details::CustomerDetails;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use std::io;
 
-/// An entry's key.
+/// An entry's encryption key.
 pub(crate) type EntryKey = [u8; 32];
 
-/// What stands before the content.
+/// The size of the header that precedes the content.
 pub(crate) const HEADER_BYTES: usize = 53;
 
-/// What an entry is about.
+/// The subject of an entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum EntryKind {
-    /// A customer, by his number.
+    /// A customer, keyed by customer number.
     Customer,
-    /// What a payment is for, by the lower half of its id.
+    /// A payment's purpose, keyed by the lower half of the payment's id.
     Payment,
 }
 
 impl EntryKind {
-    /// By the number that entries bear.
+    /// Converts from the kind byte stored in an entry.
     pub fn from_byte(number: u8) -> Option<Self> {
         [Self::Customer, Self::Payment].into_iter().find(|kind| *kind as u8 == number)
     }
 }
 
-/// See the module.
+/// An encrypted entry. See the module documentation for the format.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SealedEntry {
-    /// What it is about.
+    /// The subject of the entry.
     pub kind: EntryKind,
-    /// Which one.
+    /// The customer number, or the lower half of the payment's id.
     pub number: u64,
-    /// Rises with each change.
+    /// The version, which increases with each update.
     pub version: u64,
     pub(crate) key: EntryKey,
     pub(crate) content: Vec<u8>,
 }
 
-/// Logs get no keys.
+/// Omits the key, so that it never appears in logs.
 impl std::fmt::Debug for SealedEntry {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{:?} {} in version {}", self.kind, self.number, self.version)
@@ -57,7 +58,7 @@ fn rng_error<E>(_error: E) -> io::Error {
     io::Error::other("the system has no randomness")
 }
 
-/// To what an entry is bound.
+/// Returns the associated data that binds an entry to its kind and number.
 fn associated_data(kind: EntryKind, number: u64) -> Aad<[u8; 9]> {
     let mut bytes = [kind as u8; 9];
     bytes[1..].copy_from_slice(&number.to_le_bytes());
@@ -70,7 +71,7 @@ fn cipher(key: &EntryKey) -> io::Result<LessSafeKey> {
 }
 
 impl SealedEntry {
-    /// Seals details, under this key or a new one.
+    /// Encrypts details under the given key, or under a new one.
     pub(crate) fn seal(
         (kind, number): (EntryKind, u64),
         version: u64,
@@ -95,17 +96,17 @@ impl SealedEntry {
         Ok(Self { kind, number, version, key, content })
     }
 
-    /// One that was erased.
+    /// Creates the tombstone of an erased entry.
     pub(crate) fn erased((kind, number): (EntryKind, u64), version: u64) -> Self {
         Self { kind, number, version, key: [0; 32], content: Vec::new() }
     }
 
-    /// Whether it was erased.
+    /// Returns whether the entry has been erased.
     pub fn is_erased(&self) -> bool {
         self.content.is_empty()
     }
 
-    /// What it says.
+    /// Decrypts the entry.
     pub(crate) fn open(mut self) -> io::Result<CustomerDetails> {
         if self.is_erased() {
             return Ok(CustomerDetails::default());
@@ -118,7 +119,7 @@ impl SealedEntry {
         serde_json::from_slice(plaintext.map_err(|_| corrupt())?).map_err(io::Error::other)
     }
 
-    /// Writes it behind others.
+    /// Appends the encoded entry to `out`.
     pub fn encode(&self, out: &mut Vec<u8>) {
         out.push(self.kind as u8);
         out.extend_from_slice(&self.number.to_le_bytes());
@@ -128,7 +129,7 @@ impl SealedEntry {
         out.extend_from_slice(&self.content);
     }
 
-    /// Takes the first one off the bytes; `None` where there is no whole one.
+    /// Decodes the first entry and advances `bytes` past it. Returns `None` if there is no complete entry.
     pub fn decode(bytes: &mut &[u8]) -> Option<Self> {
         let (header, rest) = bytes.split_first_chunk::<HEADER_BYTES>()?;
         let number = |from: usize| header[from..from + 8].try_into().map_or(0, u64::from_le_bytes);
@@ -139,10 +140,10 @@ impl SealedEntry {
         Some(Self { kind, number: number(1), version: number(9), key, content: content.to_vec() })
     }
 
-    /// All that stand in some bytes.
+    /// Decodes all entries in `bytes`.
     ///
     /// # Errors
-    /// The bytes end in the middle of one.
+    /// Returns an error if the bytes end in the middle of an entry.
     pub fn decode_all(mut bytes: &[u8]) -> io::Result<Vec<Self>> {
         let mut entries = Vec::new();
         while !bytes.is_empty() {

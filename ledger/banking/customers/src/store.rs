@@ -1,6 +1,8 @@
-//! The customer file of one ledger or node: its customers, and beside them what payments by hand are for.
+//! The customer file of one ledger or node. It stores customers and the purposes of manually entered
+//! payments.
 //!
-//! The text of a payment is found by the lower half of the payment's id. It goes with its payer: who erases him erases what he wrote.
+//! A payment's text is keyed by the lower half of the payment's id. It belongs to the payer: erasing a
+//! customer also erases their payment texts.
 
 use crate::details::{CustomerDetails, DetailField};
 use crate::entries::EntryStore;
@@ -14,13 +16,13 @@ use std::io;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// All that is kept falls into so many parts; what two nodes have is compared part by part.
+/// The number of buckets into which entries are partitioned. Nodes compare their data bucket by bucket.
 pub const BUCKETS: usize = 2 * entry_table::BUCKETS;
 
-/// Customers that a search tells, at most.
+/// The maximum number of customers that a search returns.
 const RESULTS_MAX: usize = 200;
 
-/// See the module.
+/// The local storage of the customer file. See the module documentation.
 pub struct CustomerStore {
     customers: EntryStore,
     payments: EntryStore,
@@ -30,13 +32,13 @@ fn invalid_input(reason: String) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidInput, reason)
 }
 
-/// What a payment is for, and who paid it.
+/// Builds the entry for a payment's purpose and payer.
 fn purpose(payer: u64, text: &str) -> CustomerDetails {
     CustomerDetails::default().with(DetailField::Name, &payer.to_string()).with(DetailField::OtherName, text)
 }
 
 impl CustomerStore {
-    /// The customer file in a folder, there or not yet; `node` is 0 beside a ledger of one machine.
+    /// Creates a store in a directory, which need not exist yet. `node` is 0 for a single-machine ledger.
     pub fn new(directory: impl Into<PathBuf>, node: u64) -> Self {
         let directory = directory.into();
         let payments = EntryStore::new(EntryKind::Payment, directory.join("payments"), node);
@@ -50,18 +52,18 @@ impl CustomerStore {
         }
     }
 
-    /// Reads all names into memory, as the first search does otherwise.
+    /// Loads all names into memory. Otherwise the first search does so.
     ///
     /// # Errors
-    /// The files cannot be read; so with all that follow.
+    /// Returns an error if the files cannot be read.
     pub fn load_names(&self) -> io::Result<()> {
         self.customers.find("0", 1).map(|_| ())
     }
 
-    /// Answers what changes nothing.
+    /// Serves a read-only request.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the files cannot be read.
     pub fn query(&self, request: &CustomerRequest) -> io::Result<CustomerReply> {
         let texts = |store: &EntryStore, field: DetailField, numbers: &[u64]| {
             let text = |number: &u64| Ok(store.read(*number)?.map(|details| details.get(field).to_owned()));
@@ -87,10 +89,11 @@ impl CustomerStore {
         })
     }
 
-    /// What a change makes of the entries that it names, to be put here and on other nodes; `now` is in microseconds since 1970.
+    /// Computes the new entries that an update produces, to be stored here and on other nodes. `now` is in
+    /// microseconds since 1970.
     ///
     /// # Errors
-    /// What is wrong with it, or as above.
+    /// Returns an error if the request is invalid or the files cannot be read.
     pub fn prepare(&self, request: &CustomerRequest, now: u64) -> io::Result<Vec<SealedEntry>> {
         match request {
             CustomerRequest::Change(changes) => {
@@ -126,40 +129,40 @@ impl CustomerStore {
         }
     }
 
-    /// Takes what is newer than what is here; how many entries that were.
+    /// Stores the entries that are newer than the local ones, and returns their count.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the files cannot be accessed.
     pub fn put(&self, entries: Vec<SealedEntry>) -> io::Result<usize> {
         let (customers, payments) = entries.into_iter().partition(|entry| entry.kind == EntryKind::Customer);
         Ok(self.customers.put(customers)? + self.payments.put(payments)?)
     }
 
-    /// What this file has, as one number for each bucket: equal where two have the same.
+    /// Returns one digest per bucket. Two stores with the same contents have equal digests.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the files cannot be read.
     pub fn digests(&self) -> io::Result<Vec<u64>> {
         Ok([self.customers.digests()?, self.payments.digests()?].concat())
     }
 
-    /// What the entries of a bucket are about.
+    /// Returns the kind of the entries in a bucket.
     pub fn kind_of(bucket: usize) -> EntryKind {
         if bucket < entry_table::BUCKETS { EntryKind::Customer } else { EntryKind::Payment }
     }
 
-    /// The entries of a bucket by their numbers, each with its version.
+    /// Returns the number and version of each entry in a bucket.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the files cannot be read.
     pub fn versions(&self, bucket: usize) -> io::Result<Vec<(u64, u64)>> {
         self.store_for(Self::kind_of(bucket)).versions(bucket % entry_table::BUCKETS)
     }
 
-    /// Entries as they lie here, for another node or a copy.
+    /// Returns entries in their stored, encrypted form, for replication or backup.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the files cannot be read.
     pub fn sealed(&self, kind: EntryKind, numbers: &[u64]) -> io::Result<Vec<SealedEntry>> {
         self.store_for(kind).encrypted_entries(numbers)
     }
@@ -170,7 +173,7 @@ impl CustomerStore {
     }
 }
 
-/// Beside a ledger in this process.
+/// The customer file of an embedded ledger.
 impl CustomerFile for CustomerStore {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
         if let Some(error) = request.validation_error() {
@@ -211,7 +214,7 @@ mod tests {
         store.customers.find(text, 10).unwrap().iter().map(|(customer, _)| *customer).collect()
     }
 
-    /// All bytes of the two files.
+    /// Returns the concatenated contents of both files.
     fn bytes(directory: &Path) -> Vec<u8> {
         ["keys", "records"].iter().flat_map(|name| std::fs::read(directory.join(name)).unwrap()).collect()
     }

@@ -1,12 +1,13 @@
-//! A paper as CSV: what it is about, a line each, then its table under its heads. Spreadsheets read it by a click.
+//! Renders a document as CSV: one line per fact, then the table with its header row. Spreadsheets can open it
+//! directly.
 
 use crate::model::{CustomerDocument, DocumentTable};
 use crate::settings::DocumentSettings;
 
-/// By which spreadsheets know UTF-8.
+/// The byte order mark, by which spreadsheets detect UTF-8.
 const BOM: &str = "\u{feff}";
 
-/// See the module.
+/// Renders a document as CSV.
 pub(crate) fn write(document: &CustomerDocument, settings: &DocumentSettings) -> Vec<u8> {
     let mut out = BOM.to_owned();
     let header = [settings.bank.clone(), document.title.clone()];
@@ -46,7 +47,7 @@ fn write_line(out: &mut String, cells: &[&str]) {
         if index > 0 {
             out.push(',');
         }
-        // A text that begins like a formula is none: somebody else may have written it.
+        // Escape text that starts like a formula, since it may come from an untrusted source.
         let is_numeric =
             cell.trim_start_matches('-').bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
         let is_formula = cell.starts_with(['=', '+', '-', '@', '\t', '\r']) && !is_numeric;

@@ -1,24 +1,24 @@
-//! Why there is no paper.
+//! Errors from generating and sending documents.
 
 use fen_connection::ConnectionError;
 use std::fmt;
 
-/// Why there is no paper.
+/// An error from generating or sending a document.
 #[derive(Clone, Debug)]
 pub enum DocumentError {
-    /// The books do not answer.
+    /// A ledger query failed.
     Ledger(ConnectionError),
-    /// There is no such account, loan or payment.
+    /// The account, loan or payment does not exist.
     NotFound(String),
-    /// There is nothing to write about: no loan is late, no rate is known.
+    /// There is nothing to report, for example because the loan is not past due or no rate is known.
     NothingToReport(String),
-    /// A letter of a name that no font of this machine has.
+    /// No installed font contains this character of a name.
     NoFont(char),
-    /// The bank's settings are wrong.
+    /// The bank's settings are invalid.
     Settings(String),
-    /// The paper cannot be written.
+    /// The document cannot be rendered.
     Render(String),
-    /// It is written, and cannot be sent.
+    /// The document was rendered but cannot be sent.
     Send(String),
 }
 

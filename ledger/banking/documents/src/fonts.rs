@@ -1,4 +1,5 @@
-//! The fonts of PDFs: two come with the program, and one with Chinese letters is looked for on this machine once a paper needs it.
+//! Fonts for PDFs. Two are bundled with the program. A font with Chinese characters is located on the system
+//! when a document first needs one.
 
 use crate::error::DocumentError;
 use crate::settings::DocumentSettings;
@@ -12,7 +13,7 @@ use ttf_parser::{Face, name_id};
 const REGULAR: &[u8] = include_bytes!("../fonts/NotoSans-Regular.ttf");
 const BOLD: &[u8] = include_bytes!("../fonts/NotoSans-Bold.ttf");
 
-/// Where fonts lie.
+/// The directories that are searched for fonts.
 const FONT_DIRECTORIES: [&str; 5] = [
     "/usr/share/fonts",
     "/usr/local/share/fonts",
@@ -21,7 +22,7 @@ const FONT_DIRECTORIES: [&str; 5] = [
     "/System/Library/Fonts",
 ];
 
-/// Fonts with Chinese letters, by parts of their files' names, the best first.
+/// File name fragments of fonts with Chinese characters, in order of preference.
 const CHINESE_FONTS: [&str; 14] = [
     "notosanssc",
     "notosanscjk",
@@ -39,22 +40,23 @@ const CHINESE_FONTS: [&str; 14] = [
     "uming",
 ];
 
-/// A letter that such a font has.
+/// A character used to test whether a font covers Chinese.
 const SAMPLE: char = '国';
 
-/// A font's file, and which font of it.
+/// A font file and the index of a font within it.
 pub(crate) struct FontFile {
     pub(crate) data: Cow<'static, [u8]>,
     pub(crate) index: u32,
 }
 
 impl FontFile {
-    /// The font in it; `None` where it is damaged.
+    /// Parses the font. Returns `None` if it is corrupt.
     pub(crate) fn face(&self) -> Option<Face<'_>> {
         Face::parse(&self.data, self.index).ok()
     }
 
-    /// A file with Chinese letters: of a collection the font for simplified Chinese, else its first.
+    /// Loads a font file if it covers Chinese. From a collection, selects the Simplified Chinese font, or
+    /// else the first.
     fn with_chinese(path: &Path) -> Option<Self> {
         let data = std::fs::read(path).ok()?;
         let count = ttf_parser::fonts_in_collection(&data).unwrap_or(1);
@@ -68,12 +70,12 @@ impl FontFile {
     }
 }
 
-/// What a font is called; `id` says in which way.
+/// Returns the font's names that have the name table id `id`.
 pub(crate) fn names_of(face: &Face<'_>, id: u16) -> impl Iterator<Item = String> {
     face.names().into_iter().filter_map(move |name| (name.name_id == id).then(|| name.to_string())?)
 }
 
-/// See the module.
+/// The fonts available for PDFs. See the module documentation.
 pub struct Fonts {
     bundled: [FontFile; 2],
     configured_path: Option<PathBuf>,
@@ -81,13 +83,14 @@ pub struct Fonts {
 }
 
 impl Fonts {
-    /// For a bank that may name a font of its own.
+    /// Creates the font set. The bank's settings may specify a custom font.
     pub fn new(settings: &DocumentSettings) -> Self {
         let bundled = [REGULAR, BOLD].map(|data| FontFile { data: Cow::Borrowed(data), index: 0 });
         Self { bundled, configured_path: settings.font.clone(), chinese: OnceLock::new() }
     }
 
-    /// The same, kept in memory for the next paper. A font that was not there is looked for again: somebody may have installed it.
+    /// Returns a font set that is cached across documents. A missing font is searched for again, since it may
+    /// have been installed in the meantime.
     pub fn cached(settings: &DocumentSettings) -> Arc<Self> {
         static CACHE: Mutex<Option<Arc<Fonts>>> = Mutex::new(None);
         let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
@@ -109,7 +112,7 @@ impl Fonts {
         self.chinese.get_or_init(locate).as_ref()
     }
 
-    /// The file of a font; the one with Chinese letters may not be there.
+    /// Returns a font's file. The Chinese font may be unavailable.
     pub(crate) fn file(&self, face: FaceKind) -> Option<&FontFile> {
         match face {
             FaceKind::Regular => Some(&self.bundled[0]),
@@ -119,7 +122,7 @@ impl Fonts {
     }
 }
 
-/// Fonts of this machine that should have Chinese letters, the best first.
+/// Lists the installed fonts that are expected to cover Chinese, in order of preference.
 fn find_chinese_fonts() -> Vec<PathBuf> {
     let home = std::env::var_os("HOME").map(PathBuf::from);
     let user_directories = home.iter().flat_map(|home| [home.join(".fonts"), home.join(".local/share/fonts")]);
@@ -151,31 +154,31 @@ fn scan_directory(directory: &Path, depth: u8, files: &mut Vec<((usize, bool), P
     }
 }
 
-/// A letter in a font.
+/// A glyph in one of the fonts.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub(crate) struct Glyph {
     pub(crate) glyph: u16,
-    /// In parts of the font's size.
+    /// The advance width, as a fraction of the font size.
     pub(crate) advance: f32,
     pub(crate) face: FaceKind,
 }
 
-/// Which of the fonts.
+/// Identifies one of the fonts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum FaceKind {
     Regular,
     Bold,
-    /// The font of this machine.
+    /// The system font.
     Chinese,
 }
 
-/// Letters as they are looked up for one paper.
+/// A glyph lookup cache for one document.
 pub(crate) struct GlyphCache<'f> {
     fonts: &'f Fonts,
     bundled: [Option<Face<'f>>; 2],
     chinese: OnceCell<Option<Face<'f>>>,
     cache: HashMap<(char, bool), Glyph>,
-    /// A letter that people need to read, and no font has.
+    /// A required character that no font contains.
     missing: Option<char>,
 }
 
@@ -196,7 +199,7 @@ impl<'f> GlyphCache<'f> {
             return *cached;
         }
         let glyph = self.look_up(character, is_bold).unwrap_or_else(|| {
-            // Signs such as emoji may be left out of a paper, names may not.
+            // Symbols such as emoji may be omitted from a document, but the letters of names may not.
             if character.is_alphabetic() {
                 self.missing.get_or_insert(character);
             }
@@ -216,7 +219,7 @@ impl<'f> GlyphCache<'f> {
         })
     }
 
-    /// Whether all could be written.
+    /// Returns an error if a required character had no glyph.
     pub(crate) fn check(&self) -> Result<(), DocumentError> {
         match self.missing {
             Some(character) => Err(DocumentError::NoFont(character)),

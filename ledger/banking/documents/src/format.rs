@@ -1,21 +1,21 @@
-//! A paper as a file.
+//! Output formats for documents.
 
 use crate::error::DocumentError;
 use crate::fonts::Fonts;
 use crate::model::CustomerDocument;
 use crate::settings::DocumentSettings;
 
-/// What a paper is written as.
+/// The file format of a document.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DocumentFormat {
-    /// To be printed or sent.
+    /// PDF, for printing or sending.
     Pdf,
-    /// For spreadsheets and other programs.
+    /// CSV, for spreadsheets and other programs.
     Csv,
 }
 
 impl DocumentFormat {
-    /// By a file's ending; `None` for others.
+    /// Returns the format for a file extension, or `None` if it is not supported.
     pub fn from_extension(extension: &str) -> Option<Self> {
         match extension.to_lowercase().as_str() {
             "pdf" => Some(Self::Pdf),
@@ -24,7 +24,7 @@ impl DocumentFormat {
         }
     }
 
-    /// A file's ending.
+    /// Returns the file extension.
     pub const fn extension(self) -> &'static str {
         match self {
             Self::Pdf => "pdf",
@@ -32,7 +32,7 @@ impl DocumentFormat {
         }
     }
 
-    /// As browsers know it.
+    /// Returns the MIME type.
     pub const fn media_type(self) -> &'static str {
         match self {
             Self::Pdf => "application/pdf",
@@ -42,10 +42,10 @@ impl DocumentFormat {
 }
 
 impl CustomerDocument {
-    /// The paper as a file.
+    /// Renders the document in the given format.
     ///
     /// # Errors
-    /// Where a PDF needs a font that this machine has not.
+    /// Returns an error if a PDF needs a font that is not installed.
     pub fn render(
         &self,
         format: DocumentFormat,

@@ -1,10 +1,10 @@
-//! All that stands on papers, in one table for each language. `{}` stands for what [`fill`] puts there.
+//! All fixed text of documents, in one table per language. `{}` is a placeholder that [`fill`] replaces.
 
 use fen_workflows::language::Language;
 
 macro_rules! labels {
     ($($name:ident: $english:literal, $chinese:literal;)*) => {
-        /// See the module.
+        /// The fixed text of documents in one language.
         #[derive(Debug)]
         pub(crate) struct PaperWords { $(pub(crate) $name: &'static str,)* }
 
@@ -89,7 +89,7 @@ impl PaperWords {
     }
 }
 
-/// Puts each part in the place of the next `{}`, or of its number: `{0}`.
+/// Replaces each `{}` with the next part, and each numbered placeholder such as `{0}` with that part.
 pub(crate) fn fill(template: &str, parts: &[&str]) -> String {
     let (mut out, mut rest, mut next) = (String::new(), template, 0);
     while let Some((before, tail)) = rest.split_once('{') {

@@ -1,17 +1,18 @@
-//! What a bank hands to its customers: statements, receipts, schedules, reminders and notices of a new rate, as PDF and CSV.
+//! Customer documents as PDF and CSV: statements, receipts, schedules, reminders and rate change notices.
 //!
-//! | where | what |
+//! | module | purpose |
 //! |---|---|
-//! | `words` | all that stands on papers, in one table |
-//! | `settings` | the bank: its name and address, texts of its own, its font |
-//! | `paper` | a paper as lines, facts and tables, whatever it is written as |
-//! | `source` | where papers come from: the books, the customer file, what payers wrote |
-//! | `statement`, `receipt`, `loan`, `rate` | the papers |
-//! | `format`, `pdf`, `document`, `fonts`, `csv` | how they are written |
-//! | `mail` | how they are sent |
+//! | `labels` | all text that appears in documents, in one table |
+//! | `settings` | the bank's name, address, custom texts and font |
+//! | `model` | the format-independent document model: lines, facts and tables |
+//! | `source` | the data sources: the ledger, the customer file and remittance texts |
+//! | `statement`, `receipt`, `loan`, `rate` | the document types |
+//! | `format`, `pdf`, `pdf_writer`, `fonts`, `csv` | rendering |
+//! | `mail` | delivery by e-mail |
 //!
-//! **Invariants.** The same books give the same paper, byte by byte. Nothing is fetched: letters of the Latin, Greek and Cyrillic
-//! alphabets come with the program, Chinese ones from a font of this machine. A paper whose names cannot be written is refused.
+//! **Invariants.** The same ledger state produces a byte-identical document. Nothing is downloaded: Latin,
+//! Greek and Cyrillic glyphs are bundled, and Chinese glyphs come from an installed font. A document is
+//! rejected if its names cannot be rendered.
 
 mod csv;
 mod pdf_writer;

@@ -1,4 +1,4 @@
-//! Papers of a loan: its schedule, and the letter to who is late.
+//! Loan documents: the repayment schedule and the overdue reminder.
 
 use crate::error::DocumentError;
 use crate::model::{CustomerDocument, DocumentTable};
@@ -10,12 +10,12 @@ use fen_terms::shown::money;
 use fen_workflows::formatting::{id, money_in, parse_id};
 use fen_workflows::loan::{LoanResponse, Minor, InstalmentView};
 
-/// A loan with the account that it is repaid from.
+/// A loan and its repayment account.
 pub(crate) struct LoanWithAccount {
     pub(crate) loan: LoanResponse,
     pub(crate) account: AccountId,
     pub(crate) ledger: u32,
-    /// As people name it.
+    /// The loan id in display form.
     pub(crate) name: String,
 }
 
@@ -39,7 +39,7 @@ impl DocumentSource<'_> {
         Ok(LoanWithAccount { loan, account, ledger, name })
     }
 
-    /// `12 % a year`.
+    /// Formats a loan's rate, such as `12 % a year`.
     pub(crate) fn format_rate(&self, loan: &LoanResponse) -> Option<String> {
         let texts = PaperWords::of(self.language);
         let template = match loan.rate_per.as_deref()? {
@@ -50,10 +50,10 @@ impl DocumentSource<'_> {
         Some(fill(template, &[loan.rate.as_deref()?]))
     }
 
-    /// All instalments of a loan, with what was paid of each.
+    /// Builds the schedule: all instalments of a loan, with the amount paid on each.
     ///
     /// # Errors
-    /// Where there is no such loan, or the books do not answer.
+    /// Returns an error if the loan does not exist or a ledger query fails.
     pub fn schedule(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
         let texts = PaperWords::of(self.language);
         let entry = self.loan(number)?;
@@ -74,10 +74,10 @@ impl DocumentSource<'_> {
         Ok(document)
     }
 
-    /// The letter to a borrower who is late.
+    /// Builds the reminder letter for a borrower in arrears.
     ///
     /// # Errors
-    /// Where there is no such loan, nothing of it is late, or the books do not answer.
+    /// Returns an error if the loan does not exist, nothing is past due, or a ledger query fails.
     pub fn reminder(&self, number: u128) -> Result<CustomerDocument, DocumentError> {
         let texts = PaperWords::of(self.language);
         let entry = self.loan(number)?;
@@ -120,7 +120,8 @@ impl DocumentSource<'_> {
     }
 }
 
-/// Rows of a schedule with their sums. What others bear, or the bank has waived, has a column where there is some.
+/// Builds the schedule table with totals. The column for amounts paid by third parties or waived appears only
+/// if there are any.
 pub(crate) fn instalment_table<'a>(
     texts: &PaperWords,
     entry: &LoanWithAccount,

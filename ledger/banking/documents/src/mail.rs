@@ -1,6 +1,8 @@
-//! Papers as e-mails, handed to the program by which this machine sends mail: `sendmail`, which Postfix, Exim, msmtp and others have.
+//! Sends documents by e-mail through the system's `sendmail` command, which Postfix, Exim, msmtp and others
+//! provide.
 //!
-//! Reaching the bank's mail server, logging in there, encryption and trying again are that program's matter.
+//! That command is responsible for connecting to the bank's mail server, authentication, encryption and
+//! retries.
 
 use crate::error::DocumentError;
 use crate::format::DocumentFormat;
@@ -11,28 +13,29 @@ use data_encoding::BASE64;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-/// Signs on a line of a message.
+/// The number of characters per line in a message.
 const LINE_LENGTH: usize = 76;
-/// Between the parts of a message: no line of base64 looks like it.
+/// The MIME boundary. It cannot occur in base64 output.
 const BOUNDARY: &str = "=_fen_paper";
 
-/// Whether mail can go there: one address, without anything that would begin another line or name further people.
+/// Returns whether `text` is a single e-mail address, with no characters that could start another header line
+/// or add recipients.
 pub fn is_address(text: &str) -> bool {
     let is_plain = |character: char| character.is_ascii_graphic() && !"<>()[],;:\\\"".contains(character);
     let parts: Vec<&str> = text.split('@').collect();
     matches!(parts[..], [name, host] if !name.is_empty() && host.contains('.')) && text.chars().all(is_plain)
 }
 
-/// In lines that every mail server passes on.
+/// Encodes bytes as base64, in lines short enough for any mail server.
 fn base64(bytes: &[u8]) -> String {
     let encoded = BASE64.encode(bytes);
     let lines = encoded.as_bytes().chunks(LINE_LENGTH).map(|line| String::from_utf8_lossy(line) + "\r\n");
     lines.collect()
 }
 
-/// A text of a message's head, in any script.
+/// Encodes text in any script for a message header.
 fn encode_header(text: &str) -> String {
-    // An encoded word has 75 signs at most, and no letter is torn apart.
+    // An encoded word is limited to 75 characters and must not split a character.
     let (mut chunks, mut current) = (Vec::new(), String::new());
     for character in text.chars() {
         if current.len() + character.len_utf8() > 42 {
@@ -46,7 +49,7 @@ fn encode_header(text: &str) -> String {
 }
 
 impl CustomerDocument {
-    /// An e-mail with this paper, written in a format as `file`.
+    /// Builds an e-mail with this document attached. `file` is the rendered document.
     fn message(&self, to: &str, (format, file): (DocumentFormat, &[u8]), settings: &DocumentSettings) -> String {
         let texts = PaperWords::of(self.language);
         let name = self.holder.first().map_or("", String::as_str);
@@ -71,10 +74,10 @@ impl CustomerDocument {
         )
     }
 
-    /// Sends it to an address; see [`is_address`].
+    /// Sends the document to an address. See [`is_address`].
     ///
     /// # Errors
-    /// Where the bank has no address to send from, or the program does not take the message.
+    /// Returns an error if no sender address is configured or the mail command does not accept the message.
     pub fn send(
         &self,
         to: &str,

@@ -1,29 +1,30 @@
-//! A paper, whatever it is written as.
+//! The format-independent model of a document.
 
 use fen_workflows::language::Language;
 
 /// A column of a table.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DocumentColumn {
-    /// Its head.
+    /// The column header.
     pub name: String,
-    /// Whether it has figures, which stand to the right.
+    /// Whether the column is numeric and therefore right-aligned.
     pub is_numeric: bool,
 }
 
-/// A table; amounts have thousands signs, which a CSV goes without.
+/// A table. Amounts contain thousands separators, which CSV output omits.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct DocumentTable {
-    /// The heads.
+    /// The columns.
     pub columns: Vec<DocumentColumn>,
     /// The cells of each row, one for each column.
     pub rows: Vec<Vec<String>>,
-    /// Rows that stand out: sums and balances.
+    /// The indices of emphasised rows: totals and balances.
     pub bold_rows: Vec<usize>,
 }
 
 impl DocumentTable {
-    /// Texts to the left, figures (`>` in front of the name) to the right.
+    /// Creates an empty table with these headers. Text is left-aligned; a `>` prefix marks a right-aligned
+    /// numeric column.
     pub(crate) fn with_headers(headers: &[&str]) -> Self {
         let column = |header: &&str| match header.strip_prefix('>') {
             Some(name) => DocumentColumn { name: name.to_owned(), is_numeric: true },
@@ -38,24 +39,24 @@ impl DocumentTable {
     }
 }
 
-/// See the module.
+/// A customer document, independent of the output format.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct CustomerDocument {
-    /// What it is written in.
+    /// The document's language.
     pub language: Language,
-    /// What it is.
+    /// The document's title.
     pub title: String,
-    /// A name for its file, without an ending.
+    /// The file name, without an extension.
     pub file_name: String,
-    /// Whom it is for: name and address.
+    /// The recipient's name and address.
     pub holder: Vec<String>,
-    /// What it is about, each under its name.
+    /// Labelled values that describe the subject.
     pub facts: Vec<(String, String)>,
-    /// What it says before its table.
+    /// The paragraphs before the table.
     pub text: Vec<String>,
-    /// Its table, where it has one.
+    /// The table, if any.
     pub table: Option<DocumentTable>,
-    /// What it says at its end.
+    /// The closing paragraphs.
     pub closing: Vec<String>,
 }
 

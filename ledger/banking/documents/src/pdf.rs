@@ -1,4 +1,5 @@
-//! A paper as PDF, on A4: head, holder, facts, text, and a table that goes on over pages under its heads.
+//! Lays out a document as an A4 PDF: letterhead, recipient, facts, text, and a table that repeats its header
+//! on each page.
 
 use crate::pdf_writer::{PdfDocument, DocumentInfo, PAGE};
 use crate::error::DocumentError;
@@ -7,21 +8,21 @@ use crate::model::{CustomerDocument, DocumentTable};
 use crate::settings::DocumentSettings;
 use crate::labels::{PaperWords, fill};
 
-/// In points, as all measures here.
+/// The page margin. All dimensions in this module are in points.
 const MARGIN: f32 = 52.0;
 const TOP: f32 = 52.0;
 const BOTTOM: f32 = 784.0;
 const WIDTH: f32 = PAGE.0 - 2.0 * MARGIN;
-/// Between the columns of a table.
+/// The gap between table columns.
 const GAP: f32 = 10.0;
-/// A line's height, in parts of its size.
+/// The line height, as a multiple of the font size.
 const LEADING: f32 = 1.4;
-/// The names of facts.
+/// The width of the label column for facts.
 const FACT_LABEL_WIDTH: f32 = 165.0;
-/// Half black, so that it can be read on any printer.
+/// A grey dark enough to be legible from any printer.
 const GREY: u8 = 90;
 
-/// How a text looks.
+/// A text style.
 #[derive(Clone, Copy)]
 struct Style {
     size: f32,
@@ -47,19 +48,19 @@ impl Style {
     }
 }
 
-/// Something on a page.
+/// An element on a page.
 enum PageElement {
     Text { x: f32, y: f32, style: Style, text: String },
     Rule { y: f32, thickness: f32 },
 }
 
-/// Pages that are being filled.
+/// The layout state of the pages being filled.
 struct PageLayout<'f> {
     glyphs: GlyphCache<'f>,
     pages: Vec<Vec<PageElement>>,
-    /// Where the next line begins.
+    /// The vertical position of the next line.
     y: f32,
-    /// What stands at the head of each further page.
+    /// The running header on every page after the first.
     title: String,
 }
 
@@ -68,7 +69,7 @@ impl PageLayout<'_> {
         text.chars().map(|character| self.glyphs.find(character, style.is_bold).advance * style.size).sum()
     }
 
-    /// Breaks a text into lines: between words, and anywhere between Chinese letters.
+    /// Wraps text into lines. Breaks between words, and between any two Chinese characters.
     fn wrap(&mut self, text: &str, style: Style, width: f32) -> Vec<String> {
         let mut lines = Vec::new();
         let (mut line, mut line_width, mut break_at) = (String::new(), 0.0, 0);
@@ -125,7 +126,7 @@ impl PageLayout<'_> {
         }
     }
 
-    /// Goes on with a new page where there is not so much left of this one.
+    /// Starts a new page if less than `height` remains on this one.
     fn ensure_space(&mut self, height: f32) -> bool {
         let overflows = self.y + height > BOTTOM;
         if overflows {
@@ -134,7 +135,7 @@ impl PageLayout<'_> {
         overflows
     }
 
-    /// A text over the whole width.
+    /// Lays out a full-width paragraph.
     fn paragraph(&mut self, text: &str, style: Style) {
         for line in self.wrap(text, style, WIDTH) {
             self.ensure_space(style.height());
@@ -143,7 +144,7 @@ impl PageLayout<'_> {
         }
     }
 
-    /// The bank, the holder where a window envelope shows him, and what the paper is.
+    /// Lays out the letterhead, the recipient (positioned for a window envelope) and the title.
     fn letterhead(&mut self, content: &CustomerDocument, settings: &DocumentSettings) {
         self.begin_page();
         if !settings.bank.is_empty() {
@@ -225,9 +226,10 @@ impl PageLayout<'_> {
         }
     }
 
-    /// Figures get what they need, texts share the rest by what they would need.
+    /// Computes column widths. Numeric columns get their natural width, and text columns share the rest in
+    /// proportion to theirs.
     fn column_widths(&mut self, table: &DocumentTable, style: Style) -> Vec<f32> {
-        /// A column is not widened by what stands in rows behind these.
+        /// The number of rows measured. Later rows do not widen a column.
         const MEASURED_ROWS: usize = 2_000;
         let bold = Style { is_bold: true, ..style };
         let mut widths: Vec<f32> = Vec::new();
@@ -249,7 +251,7 @@ impl PageLayout<'_> {
         };
         let (text_width, numeric_width) = (sum(&widths, false), sum(&widths, true));
         let available = WIDTH - gaps;
-        // Where figures alone are too wide, everything shrinks alike and is broken into lines.
+        // If the numeric columns alone are too wide, shrink all columns equally and wrap.
         let scales = if numeric_width > available * 0.8 {
             let scale = available / (text_width + numeric_width);
             (scale, scale)
@@ -263,15 +265,15 @@ impl PageLayout<'_> {
     }
 }
 
-/// A small count as a measure.
+/// Converts a small count to `f32`.
 fn count_as_f32(count: usize) -> f32 {
     f32::from(u16::try_from(count).unwrap_or(u16::MAX))
 }
 
-/// See the module.
+/// Renders a document as PDF.
 ///
 /// # Errors
-/// Where no font has the letters of a name.
+/// Returns an error if no font contains the characters of a name.
 pub(crate) fn write(content: &CustomerDocument, settings: &DocumentSettings, fonts: &Fonts) -> Result<Vec<u8>, DocumentError> {
     let title = [settings.bank.as_str(), &content.title, content.holder.first().map_or("", String::as_str)];
     let title = title.iter().filter(|part| !part.is_empty()).copied().collect::<Vec<_>>().join(" · ");
@@ -303,7 +305,7 @@ pub(crate) fn write(content: &CustomerDocument, settings: &DocumentSettings, fon
     document.write(&info, fonts)
 }
 
-/// What the bank says at the foot of each page, and which page it is.
+/// Adds the bank's footer and the page number to each page.
 fn add_footers(layout: &mut PageLayout<'_>, content: &CustomerDocument, settings: &DocumentSettings) {
     let (style, y, count) = (Style::muted(8.0), BOTTOM + 20.0, layout.pages.len());
     let texts = PaperWords::of(content.language);
@@ -328,7 +330,7 @@ fn draw(document: &mut PdfDocument, glyphs: &mut GlyphCache<'_>, element: PageEl
     }
 }
 
-/// Writes a line, a run of each font after the other.
+/// Draws a line of text as consecutive runs, one per font.
 fn write_text(
     document: &mut PdfDocument,
     glyphs: &mut GlyphCache<'_>,
@@ -339,7 +341,7 @@ fn write_text(
     let shaped: Vec<(char, Glyph)> =
         text.chars().map(|character| (character, glyphs.find(character, style.is_bold))).collect();
     for run in shaped.chunk_by(|one, other| one.1.face == other.1.face) {
-        // The machine's font has one weight: a thin line around its letters makes them bold.
+        // The system font has only one weight, so simulate bold by stroking the glyph outlines.
         let is_synthetic_bold = style.is_bold && run[0].1.face == FaceKind::Chinese;
         document.text((x, y), (style.size, style.grey), is_synthetic_bold, run);
         x += run.iter().map(|(_, shaped)| shaped.advance * style.size).sum::<f32>();
@@ -351,7 +353,7 @@ mod tests {
     use super::*;
     use std::io::Read as _;
 
-    /// What stands in a file, with all that is packed in it.
+    /// Returns a file's contents together with all of its decompressed streams.
     fn decompressed(file: &[u8]) -> String {
         let mut out = String::from_utf8_lossy(file).into_owned();
         let offsets_after = |marker: &[u8]| -> Vec<usize> {
@@ -378,7 +380,7 @@ mod tests {
         assert!(again == file, "byte by byte the same");
         let text = decompressed(&file);
         assert!(text.contains("/Count 3") && text.contains("FENPDF+NotoSans-Bold"), "{text}");
-        // Which letter stands where: readers search by it.
+        // The glyph-to-character map, which viewers use for search.
         assert!(text.contains("> <00E4>") && !text.contains("> <0058>"), "{text}");
         assert!(file.len() < 60_000, "only parts of the fonts: {}", file.len());
     }

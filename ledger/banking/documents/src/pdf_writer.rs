@@ -1,7 +1,7 @@
-//! A PDF as a file: what stands on its pages, and of each font as much as is used.
+//! The low-level PDF writer: page contents, and an embedded subset of each font that is used.
 //!
-//! A letter is written by its place in the part of the font that comes with the file; beside each font stands which letter is at which
-//! place, so that readers can search and copy text.
+//! A character is written as its glyph index in the embedded subset. Each font has a map from glyph indices
+//! to characters, so that PDF viewers can search and copy text.
 
 use crate::error::DocumentError;
 use crate::fonts::{FaceKind, Fonts, Glyph, names_of};
@@ -14,21 +14,22 @@ use std::io::Write as _;
 use subsetter::GlyphRemapper;
 use ttf_parser::{Face, Tag, name_id};
 
-/// A4, in points.
+/// The A4 page size, in points.
 pub(crate) const PAGE: (f32, f32) = (595.0, 842.0);
 
-/// Letters are named by their places in the font.
+/// The identity character collection: characters are identified by glyph index.
 const SYSTEM: SystemInfo<'static> =
     SystemInfo { registry: Str(b"Adobe"), ordering: Str(b"Identity"), supplement: 0 };
 
-/// What readers show beside the pages.
+/// The metadata that PDF viewers display.
 pub(crate) struct DocumentInfo<'a> {
     pub(crate) title: &'a str,
-    /// Such as `zh-Hans`.
+    /// A language tag, such as `zh-Hans`.
     pub(crate) language: &'a str,
 }
 
-/// The letters of a font that are used, each with its width in parts of the font's size; the first has place 1.
+/// The characters used from a font, each with its width as a fraction of the font size. Glyph indices start
+/// at 1.
 #[derive(Default)]
 struct UsedGlyphs {
     remapper: GlyphRemapper,
@@ -45,7 +46,7 @@ impl UsedGlyphs {
     }
 }
 
-/// See the module.
+/// A PDF under construction. See the module documentation.
 #[derive(Default)]
 pub(crate) struct PdfDocument {
     pages: Vec<Vec<u8>>,
@@ -53,7 +54,7 @@ pub(crate) struct PdfDocument {
     fonts: BTreeMap<FaceKind, UsedGlyphs>,
 }
 
-/// Numbers of the file's parts.
+/// An allocator of PDF object numbers.
 struct RefAllocator(i32);
 
 impl RefAllocator {
@@ -72,7 +73,7 @@ fn compress(data: &[u8]) -> Result<Vec<u8>, DocumentError> {
     encoder.write_all(data).and_then(|()| encoder.finish()).map_err(render_error)
 }
 
-/// A font's name on pages.
+/// Returns the resource name by which pages refer to a font.
 const fn resource_name(face: FaceKind) -> Name<'static> {
     match face {
         FaceKind::Regular => Name(b"Regular"),
@@ -81,7 +82,7 @@ const fn resource_name(face: FaceKind) -> Name<'static> {
     }
 }
 
-/// Black is 0.
+/// Converts a grey level to a fraction, where 0 is black.
 fn grey_fraction(grey: u8) -> f32 {
     f32::from(grey) / 255.0
 }
@@ -91,12 +92,12 @@ impl PdfDocument {
         self.page.get_or_insert_with(Content::new)
     }
 
-    /// A rectangle; places count from the top left.
+    /// Fills a rectangle. Coordinates are measured from the top left.
     pub(crate) fn fill(&mut self, (x, y): (f32, f32), (width, height): (f32, f32), grey: u8) {
         self.page().set_fill_gray(grey_fraction(grey)).rect(x, PAGE.1 - y - height, width, height).fill_nonzero();
     }
 
-    /// Letters of one font, from the left end of their base line on.
+    /// Draws a run of characters in one font, starting at the left end of the baseline.
     pub(crate) fn text(
         &mut self,
         (x, y): (f32, f32),
@@ -121,10 +122,10 @@ impl PdfDocument {
         self.pages.push(page.finish().into_vec());
     }
 
-    /// The whole file.
+    /// Serializes the complete PDF file.
     ///
     /// # Errors
-    /// Where a font is damaged.
+    /// Returns an error if a font is corrupt.
     pub(crate) fn write(&self, info: &DocumentInfo<'_>, fonts: &Fonts) -> Result<Vec<u8>, DocumentError> {
         let (mut pdf, mut refs) = (Pdf::new(), RefAllocator(0));
         let (catalog, tree, info_ref) = (refs.next(), refs.next(), refs.next());
@@ -156,7 +157,7 @@ impl PdfDocument {
     }
 }
 
-/// Writes the used part of a font.
+/// Embeds the used subset of a font.
 fn embed(
     pdf: &mut Pdf,
     refs: &mut RefAllocator,
@@ -166,7 +167,7 @@ fn embed(
 ) -> Result<(), DocumentError> {
     let face = Face::parse(data, index).map_err(render_error)?;
     let subset = subsetter::subset(data, index, &used.remapper).map_err(render_error)?;
-    // Of fonts in Adobe's form, readers take the letters alone.
+    // For CFF fonts, viewers expect only the bare CFF table.
     let cff_or_cid_font =
         ttf_parser::RawFace::parse(&subset, 0).ok().and_then(|subset| subset.table(Tag::from_bytes(b"CFF ")));
     let (is_cff, subset) = (cff_or_cid_font.is_some(), compress(cff_or_cid_font.unwrap_or(&subset))?);
@@ -202,7 +203,7 @@ fn embed(
     Ok(())
 }
 
-/// The measures of a font as a whole, which readers use where they cannot show it.
+/// Writes the font descriptor, whose overall metrics viewers use if they cannot render the font.
 fn write_descriptor(
     pdf: &mut Pdf,
     (descriptor, stream): (Ref, Ref),
@@ -230,7 +231,7 @@ fn write_descriptor(
     }
 }
 
-/// `NotoSans-Regular`.
+/// Returns the PostScript name, such as `NotoSans-Regular`.
 fn base_name(face: &Face<'_>) -> String {
     let name = names_of(face, name_id::POST_SCRIPT_NAME).next().unwrap_or_default();
     name.chars().filter(|character| character.is_ascii_alphanumeric() || *character == '-').collect()

@@ -1,4 +1,4 @@
-//! The notice of a new rate, of a loan or of an account that earns interest.
+//! Rate change notices for loans and interest-bearing accounts.
 
 use crate::error::DocumentError;
 use crate::loan::instalment_table;
@@ -11,10 +11,11 @@ use fen_terms::shown::decimal;
 use fen_workflows::agreement;
 
 impl DocumentSource<'_> {
-    /// The rate of a loan from a day on, today where none is stated, with the instalments that follow from it.
+    /// Builds the notice of a loan's rate from a given date (today by default), with the resulting
+    /// instalments.
     ///
     /// # Errors
-    /// Where there is no such loan, or the books do not answer.
+    /// Returns an error if the loan does not exist or a ledger query fails.
     pub fn loan_rate(&self, number: u128, from: Option<Day>) -> Result<CustomerDocument, DocumentError> {
         let texts = PaperWords::of(self.language);
         let entry = self.loan(number)?;
@@ -40,10 +41,10 @@ impl DocumentSource<'_> {
         Ok(document)
     }
 
-    /// The rate that an account earns from a day on.
+    /// Builds the notice of an account's interest rate from a given date.
     ///
     /// # Errors
-    /// Where it earns none, or the books do not answer.
+    /// Returns an error if the account earns no interest or a ledger query fails.
     pub fn deposit_rate(&self, account: AccountId, from: Option<Day>) -> Result<CustomerDocument, DocumentError> {
         let texts = PaperWords::of(self.language);
         let name = account_name(account);

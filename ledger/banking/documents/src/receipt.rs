@@ -1,4 +1,4 @@
-//! The receipt of a payment.
+//! Payment receipts.
 
 use crate::error::DocumentError;
 use crate::model::CustomerDocument;
@@ -14,10 +14,11 @@ use fen_workflows::formatting::{id, money_in};
 const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 impl DocumentSource<'_> {
-    /// What somebody has paid, to whom and what for; it is made out to who paid, or to the payee where the bank did.
+    /// Builds a receipt that shows the amount, payee and purpose of a payment. It is addressed to the payer,
+    /// or to the payee if the bank paid.
     ///
     /// # Errors
-    /// Where there is no such payment, or the books do not answer.
+    /// Returns an error if the payment does not exist or a ledger query fails.
     pub fn receipt(&self, payment: TransferId) -> Result<CustomerDocument, DocumentError> {
         let texts = PaperWords::of(self.language);
         let missing = || DocumentError::NotFound(format!("there is no payment {}", id(payment.get())));
@@ -48,7 +49,7 @@ impl DocumentSource<'_> {
         Ok(document)
     }
 
-    /// An account with its holder's name; the bank's own cash as the bank.
+    /// Formats an account with its holder's name. The bank's own cash is shown as the bank.
     fn party(&self, account: AccountId) -> String {
         if !is_customer_account(account) {
             return PaperWords::of(self.language).banks_loans.to_owned();

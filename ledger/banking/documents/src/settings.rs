@@ -1,4 +1,4 @@
-//! What a bank says of itself on its papers: `paper.toml` beside its payment files.
+//! The bank's document settings, read from `paper.toml` in the payment files directory.
 
 use crate::error::DocumentError;
 use fen_workflows::language::Language;
@@ -6,16 +6,16 @@ use serde::Deserialize;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// The file's name.
+/// The name of the settings file.
 const FILE: &str = "paper.toml";
 
-/// How the bank sends mail.
+/// Settings for outgoing mail.
 #[derive(Clone, PartialEq, Eq, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
 pub struct MailSettings {
     /// The sender's address.
     pub from: String,
-    /// The program and its arguments. It reads the message, and from its head whom it is for.
+    /// The mail command and its arguments. It reads the message and takes the recipient from the headers.
     pub command: Vec<String>,
 }
 
@@ -26,32 +26,32 @@ impl Default for MailSettings {
     }
 }
 
-/// See the module. All of it may be left out.
+/// The bank's document settings. Every field is optional.
 #[derive(Clone, PartialEq, Eq, Default, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
 pub struct DocumentSettings {
-    /// The bank's name, at the head of each page.
+    /// The bank's name, printed at the top of each page.
     pub bank: String,
-    /// Lines under it: where it is, how it is reached.
+    /// The lines below the name: postal address and contact details.
     pub address: Vec<String>,
-    /// A line at the foot of each page.
+    /// The footer line of each page.
     pub footer: String,
-    /// The language of papers for which none is asked: `en` or `zh`.
+    /// The default document language: `en` or `zh`.
     pub language: String,
-    /// A font with the letters of the customers' names, TrueType or OpenType; without it, one of the machine's is taken.
+    /// A TrueType or OpenType font that covers the customers' names. If unset, an installed font is used.
     pub font: Option<PathBuf>,
-    /// How papers are sent.
+    /// The settings for sending documents by mail.
     pub mail: MailSettings,
-    /// Texts of the bank's own, by the paper (`statement`, `receipt`, `schedule`, `reminder`, `rate`) and the language; `mail` is that of
-    /// an e-mail with any of them.
+    /// Custom texts, keyed by document type (`statement`, `receipt`, `schedule`, `reminder`, `rate`) and
+    /// language. `mail` is the e-mail body for all types.
     pub texts: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 impl DocumentSettings {
-    /// Reads a file; usual settings where there is none.
+    /// Reads a settings file. Returns the defaults if it does not exist.
     ///
     /// # Errors
-    /// Where it cannot be read, or says something else.
+    /// Returns an error if the file cannot be read or is invalid.
     pub fn read(path: &Path) -> Result<Self, DocumentError> {
         let settings_error =
             |cause: &dyn std::fmt::Display| DocumentError::Settings(format!("{}: {cause}", path.display()));
@@ -62,20 +62,21 @@ impl DocumentSettings {
         toml::from_str(&text).map_err(|error| settings_error(&error.message()))
     }
 
-    /// The file in the folder of the bank's payment files.
+    /// Reads the settings file in the bank's payment files directory.
     ///
     /// # Errors
-    /// See [`PaperSettings::read`].
+    /// See [`DocumentSettings::read`].
     pub fn read_from_dir(files: &Path) -> Result<Self, DocumentError> {
         Self::read(&files.join(FILE))
     }
 
-    /// The language of papers for which none is asked.
+    /// Returns the default document language.
     pub fn default_language(&self) -> Language {
         Language::from_tag(&self.language).unwrap_or_default()
     }
 
-    /// The bank's own text for a paper, with its parts in the places of `{name}`, `{amount}` and so on.
+    /// Returns the bank's custom text for a document type, with placeholders such as `{name}` and `{amount}`
+    /// substituted.
     pub(crate) fn custom_text(&self, document_type: &str, language: Language, placeholders: &[(&str, &str)]) -> Option<String> {
         let texts = self.texts.get(document_type)?;
         let text = texts.iter().find(|(name, _)| Language::from_tag(name) == Some(language))?.1;

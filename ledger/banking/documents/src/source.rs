@@ -1,4 +1,4 @@
-//! Where papers come from.
+//! The data sources for documents.
 
 use crate::model::CustomerDocument;
 use crate::settings::DocumentSettings;
@@ -10,28 +10,29 @@ use fen_workflows::formatting::id;
 use fen_workflows::language::Language;
 use std::path::Path;
 
-/// What a paper is made from.
+/// The inputs from which a document is built.
 #[derive(Clone, Copy)]
 pub struct DocumentSource<'a> {
-    /// The books, as who asks may read them.
+    /// The ledger connection, with the caller's read permissions.
     pub connection: &'a dyn Connection,
-    /// The names of customers, where there are some.
+    /// The customer file that provides names, if there is one.
     pub customers: Option<&'a dyn CustomerFile>,
-    /// The folder of the bank's payment files, which say what payments were for.
+    /// The directory of the bank's payment files, which provide the purposes of payments.
     pub files: Option<&'a Path>,
-    /// What the bank says of itself.
+    /// The bank's document settings.
     pub settings: &'a DocumentSettings,
-    /// What the paper is written in.
+    /// The document's language.
     pub language: Language,
 }
 
 impl DocumentSource<'_> {
-    /// What is kept of an account's holder. Without an answer a paper bears his number.
+    /// Returns the stored details of an account's holder. If they are unavailable, the document shows the
+    /// customer number.
     fn details(&self, account: AccountId) -> Option<CustomerDetails> {
         self.customers?.details(customer::of(account.get())).ok().flatten()
     }
 
-    /// A paper for an account's holder, with his name, his address and his number.
+    /// Creates a document addressed to an account's holder, with their name, address and number.
     pub(crate) fn document_for(&self, account: AccountId, title: &str) -> CustomerDocument {
         let details = self.details(account).unwrap_or_default();
         let lines = [DetailField::Name, DetailField::Address].into_iter().flat_map(|field| {
@@ -46,7 +47,7 @@ impl DocumentSource<'_> {
     }
 }
 
-/// An account as it is written on paper: the customer's number and the account's own, where its id is made of them.
+/// Formats an account id for documents, as customer number and account number if the id is composed of them.
 pub(crate) fn account_name(account: AccountId) -> String {
     let (holder, number) = (account.get() >> 64, account.get() & u128::from(u64::MAX));
     let is_short = holder > 0 && holder < u128::from(u64::MAX) && (1..=999_999).contains(&number);

@@ -1,4 +1,4 @@
-//! The statement of an account: what it had, what came and went, what it has.
+//! Account statements: the opening balance, the credits and debits, and the closing balance.
 
 use crate::error::DocumentError;
 use crate::model::{CustomerDocument, DocumentTable};
@@ -14,20 +14,20 @@ use fen_workflows::files::{PaymentFiles, reason};
 use fen_workflows::language::term;
 use std::collections::{BTreeSet, HashMap};
 
-/// Lines of one question.
+/// The number of lines fetched per query.
 const PAGE_LINES: u32 = 8_000;
-/// Lines of a paper: longer ones are exported.
+/// The maximum number of lines in a document. Longer statements must be exported instead.
 const LINES_MAX: usize = 200_000;
 const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
-/// From and to which day, both included.
+/// The first and last day of a statement, inclusive.
 pub type StatementDays = (Option<Day>, Option<Day>);
 
 impl DocumentSource<'_> {
-    /// The statement of an account.
+    /// Builds the statement of an account.
     ///
     /// # Errors
-    /// Where there is no such account, or the books do not answer.
+    /// Returns an error if the account does not exist or the ledger does not respond.
     pub fn statement(&self, account: AccountId, format_period: StatementDays) -> Result<CustomerDocument, DocumentError> {
         let labels = PaperWords::of(self.language);
         let statement = self.fetch_lines(account, format_period)?;
@@ -76,7 +76,7 @@ impl DocumentSource<'_> {
         Ok(document)
     }
 
-    /// `1 March 2026 to 31 March 2026`.
+    /// Formats the period, for example `1 March 2026 to 31 March 2026`.
     fn format_period(&self, format_period: StatementDays) -> String {
         let labels = PaperWords::of(self.language);
         let day = |day: Option<Day>| day.map_or_else(|| "…".to_owned(), |day| self.language.day(day));
@@ -87,11 +87,11 @@ impl DocumentSource<'_> {
         }
     }
 
-    /// All lines of a statement, the oldest first.
+    /// Fetches all lines of a statement, oldest first.
     fn fetch_lines(&self, account: AccountId, (first, last): StatementDays) -> Result<Statement, DocumentError> {
         let bound = |day: Option<Day>, default: Day| BusinessDate::new(day.unwrap_or(default).number());
         let (first, last) = (bound(first, Day::MIN), bound(last, Day::MAX));
-        // Before the bank's first day is begun, days are those of the calendar.
+        // Until the bank's first business day starts, calendar days are used.
         let uses_calendar_days = self.connection.day_end_status()?.business_date.is_none();
         let period = match (first.get(), last.get()) {
             bounds if bounds == (Day::MIN.number(), Day::MAX.number()) => Period::All,
@@ -127,12 +127,12 @@ impl DocumentSource<'_> {
         Ok(statement)
     }
 
-    /// What each line was, with whom, and what for.
+    /// Returns the description of each line: its type, counterparty and purpose.
     fn descriptions(&self, account: AccountId, fetch_lines: &[&StatementLine]) -> Vec<String> {
         let labels = PaperWords::of(self.language);
         let mut remittance_texts = self.files.map(|directory| PaymentFiles::new(self.connection, directory).remittance_store());
         let payments: Vec<u64> = fetch_lines.iter().map(|line| text_key(line.transfer.id.get())).collect();
-        // Without an answer a statement is shorter, and right otherwise.
+        // If the lookup fails, the statement has less detail but is still correct.
         let manual_purposes = self.customers.and_then(|file| file.purposes(&payments).ok()).unwrap_or_default();
         let counterparties: BTreeSet<u64> =
             fetch_lines.iter().map(|line| customer::of(counterparty_of(account, &line.transfer).get())).collect();
@@ -159,7 +159,8 @@ impl DocumentSource<'_> {
         fetch_lines.iter().enumerate().map(text).collect()
     }
 
-    /// Which of these customers' numbers are accounts of the bank's own, such as its cash. Without an answer none are.
+    /// Returns the customer numbers that are internal accounts of the bank, such as its cash account. Returns
+    /// none if the lookup fails.
     pub(crate) fn internal_accounts(&self, numbers: &[u64]) -> BTreeSet<u64> {
         let ids = numbers.iter().map(|number| AccountId::new(u128::from(*number))).collect();
         let accounts = self.connection.accounts(ids).unwrap_or_default();
@@ -169,7 +170,7 @@ impl DocumentSource<'_> {
         internal.filter_map(|account| u64::try_from(account.id.get()).ok()).collect()
     }
 
-    /// What stands for somebody without a name: the bank, or the number of an account.
+    /// Returns the label for a counterparty without a name: the bank's name or the account number.
     pub(crate) fn unnamed_holder_label(&self, account: AccountId, internal_accounts: &BTreeSet<u64>) -> String {
         if !u64::try_from(account.get()).is_ok_and(|number| internal_accounts.contains(&number)) {
             return account_name(account);
@@ -178,7 +179,7 @@ impl DocumentSource<'_> {
         if bank.is_empty() { PaperWords::of(self.language).banks_loans.to_owned() } else { bank.clone() }
     }
 
-    /// What a transfer is, in a word or two.
+    /// Returns a short description of a transfer's type.
     pub(crate) fn transfer_kind(&self, transfer: &Transfer) -> String {
         let labels = PaperWords::of(self.language);
         if let Some(event) = fen_ledger::loan_posting(transfer) {
@@ -190,7 +191,7 @@ impl DocumentSource<'_> {
     }
 }
 
-/// Whether somebody else's account it is, rather than the bank's own.
+/// Returns whether the account belongs to a customer rather than to the bank.
 pub(crate) fn is_customer_account(account: AccountId) -> bool {
     account.get() >> 64 != u128::from(u64::MAX)
 }
@@ -204,12 +205,12 @@ fn start_of_day(day: i32) -> Timestamp {
     Timestamp::new(start_nanos)
 }
 
-/// Reservations move nothing until they are paid.
+/// Returns whether a transfer moves money. Pending transfers do not until they are posted.
 fn moves_money(transfer: &Transfer) -> bool {
     !transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER))
 }
 
-/// Credits less debits: what the bank owes its customer.
+/// Formats credits minus debits, which is the amount that the bank owes the customer.
 fn net(ledger: u32, balances: &Balances) -> String {
     let (debits, credits) = (balances.debits_posted.get(), balances.credits_posted.get());
     let minor = i128::try_from(debits.abs_diff(credits)).unwrap_or(i128::MAX);
@@ -224,7 +225,8 @@ fn entry(account: AccountId, ledger: u32, line: &StatementLine, text: String) ->
     vec![day, text, paid_out, paid_in, net(ledger, &line.balances)]
 }
 
-/// `statement-1001-2026-03-01-2026-03-31`; of a whole month `statement-1001-2026-03`.
+/// Returns a name such as `statement-1001-2026-03-01-2026-03-31`, or `statement-1001-2026-03` for a full
+/// month.
 fn file_name(account: AccountId, (first, last): StatementDays) -> String {
     let account = account_name(account).replace('/', "-");
     let month = first.zip(last).filter(|(first, last)| {

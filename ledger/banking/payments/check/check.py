@@ -20,7 +20,7 @@ from sepaxml import SepaDD, SepaTransfer
 
 IBAN = "DE89370400440532013000"
 OTHER = "FR1420041010050500013M02606"
-# The namespace under which IBANs become ids: ledger/banking/payments/src/figure.rs.
+# The namespace under which IBANs become ids: ledger/banking/payments/src/values.rs.
 IBANS = uuid.UUID("6e3f9a52-1f0b-5c4e-9d27-41b0c8e57a13")
 PARTY = {"name": "Bank & Sons", "IBAN": IBAN, "BIC": "DEUTDEFF", "batch": True, "currency": "EUR"}
 

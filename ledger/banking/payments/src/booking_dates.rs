@@ -1,7 +1,9 @@
-//! On which day items are booked that can't be booked on the one that they state, and on which day new books begin.
+//! Determines the booking date of items that cannot be booked on their requested date, and the first business
+//! date of a new ledger.
 //!
-//! Books know no business date before their first loan or day-end: the first loan gives it. Under rules that take past days
-//! as stated this is the day of the file's earliest loan, so that later ones wait for theirs instead of lying in the future.
+//! A ledger has no business date before its first loan or day-end: the first loan sets it. If the rules
+//! accept past dates as specified, it is the date of the file's earliest loan, so that later loans wait for
+//! their dates instead of being future-dated.
 
 use crate::rules::{PastDates, Rules};
 use crate::submission::{FileInspection, Submission};
@@ -9,32 +11,32 @@ use fen_book::BusinessDate;
 use fen_book::batches::BatchFile;
 use fen_terms::Day;
 
-/// Items that are not booked on the day that they state.
+/// Items that are not booked on their requested date.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MovedItems {
-    /// What they state.
+    /// The requested date.
     pub requested_on: Day,
-    /// When they are booked; `None` where they are refused, as the rules ask.
+    /// The booking date, or `None` if the rules require the items to be rejected.
     pub booked_on: Option<Day>,
-    /// How many.
+    /// The number of items.
     pub items: u64,
-    /// Why.
+    /// The reason for the change.
     pub reason: MoveReason,
 }
 
-/// Why a day moves.
+/// The reason why a booking date is moved.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum MoveReason {
-    /// It is past.
+    /// The date is in the past.
     Past,
-    /// The cut-off of that day has passed.
+    /// The cut-off time of that day has passed.
     CutOff,
-    /// The bank does no business on it.
+    /// The date is not a business day.
     NonBusinessDay,
 }
 
 impl MoveReason {
-    /// For people.
+    /// Returns a human-readable description.
     pub const fn description(self) -> &'static str {
         match self {
             Self::Past => "that day is past",
@@ -43,7 +45,7 @@ impl MoveReason {
         }
     }
 
-    /// For machines.
+    /// Returns a machine-readable name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Past => "past",
@@ -54,7 +56,7 @@ impl MoveReason {
 }
 
 impl FileInspection {
-    /// The same file, for books that know no business date yet.
+    /// Adjusts the file for a ledger that has no business date yet.
     #[must_use]
     pub fn for_new_ledger(mut self, rules: &Rules) -> Self {
         let loans = |(day, [_, loans]): (&Day, &[u64; 2])| (*loans > 0).then_some(*day);
@@ -68,7 +70,7 @@ impl FileInspection {
         self
     }
 
-    /// What of the file is booked on another day than it states.
+    /// Returns the groups of items that are not booked on their requested date.
     pub fn moved_items(&self, rules: &Rules, submission: &Submission<'_>) -> Vec<MovedItems> {
         let today = self.starts_on.unwrap_or(submission.today);
         let earliest = self.starts_on.unwrap_or_else(|| rules.earliest_business_day(submission.today, submission.now));
@@ -85,7 +87,7 @@ impl FileInspection {
             } else {
                 MoveReason::CutOff
             };
-            // A loan that counts from its own day is not moved, whenever it is entered.
+            // A loan that is valued from its own date is never moved, regardless of when it is entered.
             let keeps_day = is_past && rules.dates.past == PastDates::AsStated;
             let items = if keeps_day { transfers } else { transfers + loans };
             if booked_on != requested_on && items > 0 {
@@ -101,7 +103,8 @@ fn is_before(day: Day, file: &BatchFile) -> bool {
     day.number() < file.first_on.get()
 }
 
-/// The bank's day while its books know none: the calendar's, or the one on which a file's loans begin.
+/// Returns the business date for a ledger that has none yet: the calendar date, or the date on which the
+/// file's loans start.
 pub(crate) fn initial_business_date(file: &BatchFile, rules: &Rules, calendar: Day) -> Day {
     let first_on = Day::from_number(file.first_on.get()).filter(|_| !file.first_on.is_zero());
     match (rules.dates.past, first_on) {

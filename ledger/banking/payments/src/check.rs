@@ -1,8 +1,8 @@
-//! The whole-file check: reads a file to its end before anything of it is done.
+//! File-level validation: reads the entire file before any item is executed.
 //!
-//! Refuses a file that breaks its format, has another number of items or another sum than it says, or no items. What is
-//! wrong with single items is counted and named, and refuses those only.
-//! Memory does not grow with the items: ids that stand there twice are found beside it (`duplicates.rs`).
+//! Rejects a file that violates its format, whose item count or sum differs from the declared value, or that
+//! has no items. Errors in individual items are counted and listed, and reject only those items. Memory use
+//! does not grow with the number of items: duplicate ids are detected on disk (`duplicates.rs`).
 
 use crate::duplicates::DuplicateDetector;
 use crate::item::{Operation, Block, DUE, FileElement, Format, FileHeader, Item, ItemSource, Sum};
@@ -12,54 +12,55 @@ use fen_terms::Day;
 use std::collections::{BTreeMap, HashSet};
 use std::io;
 
-/// Faults of items that are named; the rest are counted.
+/// The maximum number of item errors that are listed. Further errors are only counted.
 pub const LISTED_ERRORS_MAX: usize = 20;
 
-/// Days that are counted one by one; what further ones a file states only goes into its first and last day.
+/// The maximum number of distinct days that are counted. Further days affect only the file's first and last
+/// day.
 const DAYS_MAX: usize = 4_096;
 
-/// The most items that one file may have: positions are kept in result files of 32 bytes an item.
+/// The maximum number of items in a file. Result files store 32 bytes for each item position.
 pub const ITEMS_MAX: u64 = 1 << 30;
 
-/// What a file was found to hold.
+/// A summary of a validated file.
 #[derive(Clone, Debug)]
 pub struct CheckedFile {
-    /// What it says of itself.
+    /// The file's header.
     pub head: FileHeader,
-    /// Its form.
+    /// The file format.
     pub format: Format,
-    /// How many items.
+    /// The number of items.
     pub items: u64,
-    /// What they come to in major units, whatever their currencies.
+    /// The sum of the items in major units, regardless of currency.
     pub sum: Sum,
-    /// The same in minor units, of one currency; zero where there are several.
+    /// The sum in minor units if there is one currency, otherwise zero.
     pub minor: u128,
-    /// That currency's number, or zero.
+    /// The numeric code of that currency, or zero.
     pub ledger: u32,
-    /// The first day on which something is to be done, where every item names one.
+    /// The earliest execution date, if every item specifies one.
     pub first_on: Option<Day>,
     /// Whether all items are for the same day.
     pub is_one_day: bool,
-    /// The days that items state, and how many transfers and loan events are for each.
+    /// The dates that items specify, each with its number of transfers and of loan events.
     pub days: BTreeMap<Day, [u64; 2]>,
-    /// Items of each kind: transfers, disbursements, repayments.
+    /// The number of items of each kind: transfers, disbursements, repayments.
     pub action_counts: [u64; 3],
-    /// Whether some ask for whatever is due, which no sum knows beforehand.
+    /// Whether any item requests the amount due, which a control sum cannot include in advance.
     pub requests_amount_due: bool,
-    /// Items that can't be carried out as they are written.
+    /// The number of items that cannot be executed as written.
     pub errors: u64,
-    /// Some of them, with their places counted from one.
+    /// The first few invalid items, with their 1-based positions.
     pub listed_errors: Vec<(u64, String, ItemError)>,
-    /// Items that stand in the file twice, with the same id, instruction and block, as hashes: candidates.
+    /// Hashes of candidate duplicates: items with the same id, instruction and block.
     pub duplicates: HashSet<u64>,
-    /// Ids that several items have, as hashes.
+    /// Hashes of the ids that several items share.
     pub shared_ids: HashSet<u64>,
 }
 
-/// Reads a file to its end. `watch` is told after every item.
+/// Reads and validates an entire file. Calls `on_progress` after every item.
 ///
 /// # Errors
-/// Why the file is refused.
+/// Returns an error with the reason if the file is rejected.
 pub fn check(source: &mut dyn ItemSource, on_progress: &mut dyn FnMut(u64)) -> Result<CheckedFile, FileError> {
     let mut validator = FileValidator::default();
     while let Some(record) = source.next_element()? {
@@ -160,7 +161,7 @@ impl FileValidator {
         Ok(())
     }
 
-    /// A sum that is wrong is mostly so because of an amount that cannot be read.
+    /// Adds the likely cause to a control sum mismatch, which is usually an amount that cannot be parsed.
     fn with_cause(&self, error: FileError) -> FileError {
         let invalid_amount = self.listed_errors.iter().find(|(_, _, error)| {
             [Reason::AmountInvalid, Reason::AmountZero, Reason::AmountNotAllowed].contains(&error.reason)
@@ -202,12 +203,12 @@ impl FileValidator {
     }
 }
 
-/// Ids of long files are sorted beside memory.
+/// Converts an error from sorting the ids of a large file on disk.
 fn sort_error(error: &io::Error) -> FileError {
     FileError::of(Reason::Narrative, "", format!("the temporary folder cannot be written: {error}"))
 }
 
-/// What is said must be what is there.
+/// Checks that the declared item count and control sum match the actual values.
 fn verify_totals(location: &str, items: (Option<u64>, u64), sum: (Option<Sum>, Sum)) -> Result<(), FileError> {
     if let (Some(declared), actual) = items
         && declared != actual

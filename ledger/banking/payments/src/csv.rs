@@ -1,14 +1,15 @@
-//! CSV files: a header that names the columns, and an item in each row; as banks, people and spreadsheets save them, which is
-//! [`fen_tabular`]'s part: encoding, delimiter, titles and empty rows.
+//! CSV payment files: a header that names the columns, then one item per row. [`fen_tabular`] handles the
+//! variations that banks, users and spreadsheets produce: encoding, delimiter, title rows and empty rows.
 //!
-//! A row of totals is no payment. It is told by naming no account and no loan and coming to the sum of the rows before it; one that
-//! calls itself a total and comes to something else refuses the file. Spreadsheets add up account numbers, too: a row that calls
-//! itself a total and names accounts is refused by itself.
+//! A totals row is not a payment. It is recognised by naming no account or loan and matching the sum of the
+//! preceding rows. A row labelled as a total with a different amount rejects the file. Spreadsheets also add
+//! up account numbers, so a row that is labelled as a total and names accounts is rejected on its own.
 //!
-//! Days such as `04/11/2026` and long numbers are read by what the other rows show of their column (`csv/column.rs`).
+//! Dates such as `04/11/2026` and long numbers are interpreted using the other values in their column
+//! (`csv/column.rs`).
 //!
-//! **Limits.** A row of 64 KiB. A column that is neither a field's, nor mapped, nor ignored by the rules refuses the
-//! file: a misspelt one would be without effect.
+//! **Limits.** A row is at most 64 KiB. A column that is not a field, and is neither mapped nor ignored by
+//! the rules, rejects the file, because a misspelt column would otherwise have no effect.
 
 mod column;
 
@@ -26,35 +27,36 @@ use fen_tabular::{
 use std::collections::VecDeque;
 use std::io::Read;
 
-/// The longest row.
+/// The maximum row length.
 const ROW_BYTES_MAX: usize = 64 << 10;
 
-/// Rows that are looked at for what they show of the others: the decimal sign, the order of day and month, rounded numbers.
+/// The number of rows sampled to detect the decimal separator, the order of day and month, and rounded
+/// numbers.
 const LOOKAHEAD_ROWS: usize = 1_024;
 
-/// What comes next.
+/// The kind of record to return next.
 enum CsvNext {
     Head,
     Block,
     Rows,
 }
 
-/// The cells of the fields, and the line on which they begin.
+/// The line on which a row starts, and its cell for each field.
 type Cells = (u64, [String; FIELDS.len()]);
 
-/// See the module's words.
+/// A reader of CSV payment files. See the module documentation.
 pub struct CsvFile<'a, R> {
     table: Table<R>,
     rules: &'a Rules,
-    /// For each field, its column.
+    /// The column index of each field.
     columns: [Option<usize>; FIELDS.len()],
-    /// What empty cells stand for.
+    /// The default values for empty cells.
     defaults: FieldRow<'a>,
     separators: AmountSeparators,
     column_hints: ColumnHints,
-    /// Rows that were read already.
+    /// Rows that were read ahead.
     lookahead: VecDeque<Cells>,
-    /// What the rows so far come to.
+    /// The sum of the rows so far.
     sum: Sum,
     next: CsvNext,
 }
@@ -63,13 +65,14 @@ impl<'a, R: Read> CsvFile<'a, R> {
     /// Reads the header.
     ///
     /// # Errors
-    /// Where it names a column twice, or one that means nothing, or leaves out what every item needs.
+    /// Returns an error if the header has a duplicate or unknown column, or lacks a column that every item
+    /// needs.
     pub fn open(file: R, rules: &'a Rules) -> Result<Self, FileError> {
         let byte = |character: char| u8::try_from(character).unwrap_or(b',');
         let names = FIELDS.iter().flat_map(|field| [(*field).to_owned(), field.replace('_', " ")]);
         let table_format = TableConfig {
             encoding: rules.encoding(),
-            // A comma is what rules have that say nothing: the file tells another.
+            // A comma is the default in the rules, so in that case the delimiter is detected from the file.
             delimiter: Some(byte(rules.csv.delimiter)).filter(|delimiter| *delimiter != b','),
             quote: byte(rules.csv.quote),
             columns: names.chain(rules.csv.columns.values().cloned()).collect(),
@@ -93,7 +96,8 @@ impl<'a, R: Read> CsvFile<'a, R> {
         Ok(file)
     }
 
-    /// Tells from the first rows what the rules don't state: beside `12,50`, `1.250` is more than a thousand.
+    /// Infers from the first rows the settings that the rules omit. For example, next to `12,50`, `1.250` is
+    /// more than a thousand.
     fn look_ahead(&mut self) -> Result<(), FileError> {
         let amount = FIELDS.iter().position(|field| *field == "amount").unwrap_or_default();
         let mut seen = SeparatorDetector::default();
@@ -104,7 +108,8 @@ impl<'a, R: Read> CsvFile<'a, R> {
             self.column_hints.observe(&cells.1);
             self.lookahead.push_back(cells);
         }
-        // Where some have a point and others a comma, each is read by itself, and what is doubtful is refused.
+        // If some amounts use a point and others a comma, each is parsed separately and ambiguous ones are
+        // rejected.
         if let (true, Ok(Some(separators))) = (self.separators == AmountSeparators::default(), seen.separators()) {
             self.separators = AmountSeparators { decimal: Some(separators.decimal), thousands: Some(separators.thousands) };
         }
@@ -127,7 +132,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
             let mut row = self.defaults;
             for ((value, cell), field) in row.iter_mut().zip(&cells).zip(FIELDS) {
                 if !cell.is_empty() {
-                    // By its id as it came, a payment is known for good.
+                    // The id is used verbatim, because it identifies the payment permanently.
                     *value = if field == "id" { cell } else { unquoted(cell) };
                 }
             }
@@ -149,7 +154,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
         }
     }
 
-    /// Whether a row has the sum of those before it instead of a payment.
+    /// Returns whether a row holds the sum of the preceding rows rather than a payment.
     fn is_total(&self, cells: &[String; FIELDS.len()], item: &Item, line: u64) -> Result<bool, FileError> {
         let [id, _, _, loan_id, product_id, debit, credit, amount, ..] = cells;
         if [loan_id, product_id, debit, credit].into_iter().any(|cell| !cell.is_empty()) {
@@ -191,7 +196,7 @@ impl<R: Read> ItemSource for CsvFile<'_, R> {
     }
 }
 
-/// What people call the columns of a list of payments, folded; the field of each.
+/// Common column headings in payment lists, case-folded and grouped by the field that they mean.
 const COLUMN_SYNONYMS: [(&str, &[&str]); 6] = [
     (
         "id",
@@ -260,10 +265,11 @@ const COLUMN_SYNONYMS: [(&str, &[&str]); 6] = [
     ),
 ];
 
-/// What stands above rules that are proposed.
+/// The text that introduces suggested rules.
 const RULES_TEMPLATE_INTRO: &str = "rules say what every item has in common, and what the columns mean: save these lines as rules.toml, correct them, and add --rules rules.toml";
 
-/// Why a header that means little here is refused: all that is missing, all that is not known, and rules to begin with.
+/// Builds the error for a header that cannot be mapped. It lists all missing and unknown columns and suggests
+/// initial rules.
 fn unmapped_header_error(
     header: &[String],
     columns: &[Option<usize>; FIELDS.len()],
@@ -320,7 +326,7 @@ fn unmapped_header_error(
             "act" => "transfer",
             "currency" => "EUR",
             "debit_account" => "1001",
-            // Where no column tells payments apart, all the rest does.
+            // If no column identifies the payments, the remaining fields together do.
             "id" => "NOTPROVIDED",
             _ => return None,
         };
@@ -347,7 +353,7 @@ fn unmapped_header_error(
     error.help(template.join("\n\n"))
 }
 
-/// Where each field stands.
+/// Maps each field to its column index.
 fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>; FIELDS.len()], FileError> {
     let mut columns = [None; FIELDS.len()];
     let mut unknown: Vec<&str> = Vec::new();
@@ -358,7 +364,7 @@ fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>
             rules.csv.columns.iter().find(|(_, column)| matches_name(column)).map(|(field, _)| field.as_str())
         };
         let mapped = mapped(true).or_else(|| mapped(false));
-        // Programs leave the column of their row numbers without a name. A field's column is none to be ignored.
+        // Programs leave their row number column unnamed. A column mapped to a field is never ignored.
         let is_ignored = || rules.csv.ignore.iter().any(|ignored| same_name(ignored, name));
         if name.is_empty() || (mapped.is_none() && is_ignored()) {
             continue;
@@ -382,7 +388,7 @@ fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>
     Ok(columns)
 }
 
-/// What is wrong with the table, with its line, and what to do where the rules can help.
+/// Converts a table error to a file error with its line number, and a remedy if the rules can help.
 fn file_error(error: &TableError) -> FileError {
     match error {
         TableError::Encoding(encoding) => encoding_error(encoding),
@@ -393,7 +399,7 @@ fn file_error(error: &TableError) -> FileError {
     }
 }
 
-/// A text that is in another encoding than it is read in.
+/// Builds the error for a file whose encoding differs from the one used to read it.
 pub(crate) fn encoding_error(error: &EncodingError) -> FileError {
     let (line, likely) = (error.line, error.likely);
     let file_error = FileError::format(format!("line {line}"), TableError::Encoding(*error).message());

@@ -1,5 +1,5 @@
-//! Finds which of any number of hashes come more than once, in memory that does not grow with them: sorted runs go to a file
-//! without a name, and are merged at the end.
+//! Finds duplicates among any number of hashes in bounded memory. Sorted runs are written to an anonymous
+//! temporary file and merged at the end.
 
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, HashSet};
@@ -7,18 +7,18 @@ use std::fs::File;
 use std::io::{self, Write as _};
 use std::os::unix::fs::FileExt as _;
 
-/// Hashes of a run: a megabyte. A file with fewer items writes none.
+/// The number of hashes in a run (one megabyte). A payment file with fewer items writes no run to disk.
 const RUN_HASHES: usize = 1 << 17;
 
-/// Hashes of a run that are read at once when all are merged.
+/// The number of hashes read from a run at a time during the merge.
 const BLOCK_HASHES: usize = 512;
 
-/// See the module's words.
+/// A duplicate detector for hashes, based on an external merge sort.
 #[derive(Default)]
 pub(crate) struct DuplicateDetector {
     run: Vec<u64>,
     file: Option<File>,
-    /// Runs in the file; each has [`RUN`] hashes.
+    /// The number of runs in the file. Each has [`RUN_HASHES`] hashes.
     runs: u64,
 }
 
@@ -40,7 +40,7 @@ impl DuplicateDetector {
         Ok(())
     }
 
-    /// Those that came more than once.
+    /// Returns the hashes that were pushed more than once.
     pub(crate) fn duplicates(mut self) -> io::Result<HashSet<u64>> {
         self.run.sort_unstable();
         let in_file =
@@ -63,12 +63,12 @@ impl DuplicateDetector {
     }
 }
 
-/// A sorted run that is read from its beginning to its end.
+/// A sequential reader of one sorted run.
 struct SortedRun<'a> {
     file: Option<&'a File>,
     block: Vec<u64>,
     next: usize,
-    /// Bytes of the file that are not read yet.
+    /// The byte range of the file that has not been read yet.
     offset: u64,
     end: u64,
 }
@@ -105,7 +105,7 @@ mod tests {
     fn duplicates_are_found_across_runs() {
         for count in [0, 5, RUN_HASHES as u64, 3 * RUN_HASHES as u64 + 5] {
             let mut hashes = DuplicateDetector::default();
-            // Each once, in a mixed order; then some once more.
+            // Push each hash once in shuffled order, then repeat a few.
             for number in 0..count {
                 hashes.push(number.wrapping_mul(0x9e37_79b9_7f4a_7c15)).unwrap();
             }

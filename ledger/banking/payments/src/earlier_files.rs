@@ -1,4 +1,5 @@
-//! What a folder has of earlier files, for a later one that is held against them: the index of their payments, and what became of each.
+//! Data about earlier files that a later file is checked against: the index of their payments and the outcome
+//! of each.
 
 use crate::file_store::{FileStoreError, FileStore, StoredFile, io_error_at, has_outcomes};
 use crate::item_outcomes::Spool;
@@ -9,14 +10,15 @@ use fen_book::batches::{BatchEntry, BatchState};
 use std::io::Read;
 
 impl FileStore {
-    /// What became of the items of a file that lies here; `None` where it was done from elsewhere.
+    /// Returns the outcomes of the items of a file stored here, or `None` if the file was processed from
+    /// another location.
     pub(crate) fn outcomes(&self, entry: &BatchEntry) -> Result<Option<Spool>, FileStoreError> {
         let directory = self.directory_of(entry.file.key, &entry.file.content);
         let is_known = entry.state != BatchState::Done || has_outcomes(&directory, entry)?;
         if is_known { self.find(entry)?.spool().map(Some) } else { Ok(None) }
     }
 
-    /// The index of a file's payments, which is made where it is missing.
+    /// Returns the index of a file's payments, and builds it if it is missing.
     pub(crate) fn index(&self, entry: &BatchEntry) -> Result<IndexRuns<impl Read + use<>>, FileStoreError> {
         let directory = self.directory_of(entry.file.key, &entry.file.content);
         if let Some(runs) = runs(&directory) {
@@ -34,10 +36,10 @@ impl StoredFile {
         Ok(build(&self.directory, self.source()?)?)
     }
 
-    /// How many items were refused as an earlier file had paid them.
+    /// Returns the number of items that were rejected because an earlier file had already paid them.
     ///
     /// # Errors
-    /// Where the outcomes can't be read.
+    /// Returns an error if the outcomes cannot be read.
     pub fn count_duplicates(&self, items: u64) -> Result<u64, FileStoreError> {
         let (mut spool, path) = (self.spool()?, self.directory.join("outcomes"));
         let mut count = 0;
@@ -48,10 +50,11 @@ impl StoredFile {
         Ok(count)
     }
 
-    /// Refuses items by their places, before any is asked for: an earlier file has paid them. Those that have their outcome keep it.
+    /// Rejects the items at `positions` as already paid by an earlier file, before any item is submitted.
+    /// Items that already have an outcome keep it.
     ///
     /// # Errors
-    /// Where the outcomes can't be written.
+    /// Returns an error if the outcomes cannot be written.
     pub fn reject_duplicates(&self, positions: &[u64]) -> Result<(), FileStoreError> {
         let (mut spool, path) = (self.spool()?, self.directory.join("outcomes"));
         let outcome = Outcome::rejected(Reason::Duplicate);

@@ -1,11 +1,12 @@
-//! Payment files that nobody reads without the bank's key, where it asked for that.
+//! Optional encryption of payment files under the bank's key.
 //!
-//! A file beside the payment files, `encryption.toml`, names where the key comes from; so every command that reads them finds it, and none has to
-//! be told. Encrypted is what has personal data: the copy of a file, its extract, and what payers wrote. Outcomes are in the clear, as
-//! they have amounts and statuses only.
+//! `encryption.toml`, stored next to the payment files, names the key source, so every command that reads
+//! them finds the key without configuration. The parts with personal data are encrypted: the copy of a file,
+//! its extract, and the payers' remittance texts. Outcomes are plaintext, because they contain only amounts
+//! and statuses.
 //!
-//! **Invariants.** The key itself is never written here. Plain files are read as before; what is new is encrypted from then on, and
-//! [`encrypt_all`] takes what was there.
+//! **Invariants.** The key itself is never written here. Plaintext files remain readable. New files are
+//! encrypted once a key is set, and [`encrypt_all`] encrypts the existing ones.
 
 use crate::paced_write::Stream;
 use fen_encryption::chunked::OwnedReader;
@@ -19,33 +20,33 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Names where the key comes from.
+/// The file that names the key source.
 const SETTINGS: &str = "encryption.toml";
 
-/// The folder of files that were sent and not submitted yet.
+/// The directory of files that were uploaded but not yet submitted.
 pub(crate) const UPLOADS: &str = "uploads";
 
-/// What of a payment file's folder is encrypted.
+/// The parts of a payment file's directory that are encrypted.
 const ENCRYPTED_PARTS: [&str; 5] = ["file", "extract", "texts", "texts.index", "payments.index"];
 
-/// Where the key comes from: a file, or a command that prints it.
+/// The source of the key: a file, or a command that prints it.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum KeySource {
-    /// The file with the key, 64 hexadecimal digits; older ones may stand below.
+    /// A file with the key as 64 hexadecimal digits. Older keys may follow on later lines.
     Key(PathBuf),
-    /// The same from a command, as a key store's own program.
+    /// A command that prints the keys in the same format, such as a key store's client.
     KeyCommand(String),
 }
 
 impl KeySource {
-    /// As it stands in the file that names it.
+    /// Formats the source as the contents of the settings file.
     fn settings(&self) -> String {
         let (name, value) = match self {
             Self::Key(file) => ("key", file.display().to_string()),
             Self::KeyCommand(command) => ("key_command", command.clone()),
         };
-        // TOML quotes a text as JSON does.
+        // TOML quotes strings the same way as JSON.
         format!("{name} = {}\n", serde_json::Value::from(value))
     }
 
@@ -58,10 +59,11 @@ impl KeySource {
     }
 }
 
-/// What sources said: a command may take its time, or want somebody's hand.
+/// A cache of keys by source. A key command may be slow or require user interaction.
 static KEY_CACHE: Mutex<Option<HashMap<String, Arc<Keys>>>> = Mutex::new(None);
 
-/// The keys of the payment files in a folder; nothing where they are not encrypted. Those that were read before are `fresh` once more.
+/// Returns the keys for the payment files in a directory, or `None` if they are not encrypted. `fresh`
+/// bypasses the cache and reads the keys again.
 fn keys(files: &Path, fresh: bool) -> io::Result<Option<Arc<Keys>>> {
     let settings = match fs::read_to_string(files.join(SETTINGS)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -79,14 +81,14 @@ fn keys(files: &Path, fresh: bool) -> io::Result<Option<Arc<Keys>>> {
     Ok(Some(keys))
 }
 
-/// The folder of all payment files, from the path of one's part.
+/// Returns the root directory of all payment files, given the path of a part of one.
 fn root_directory(part: &Path) -> &Path {
     part.parent().and_then(Path::parent).unwrap_or(Path::new(""))
 }
 
-/// Opens a part of a payment file, encrypted or not.
+/// Opens a part of a payment file, whether or not it is encrypted.
 pub(crate) fn open(path: &Path) -> io::Result<FileContent> {
-    // The key may have changed since it was read.
+    // The key may have been rotated since it was cached.
     FileContent::open(path, || keys(root_directory(path), false)).or_else(|error| {
         if error.kind() == io::ErrorKind::NotFound {
             return Err(error);
@@ -95,12 +97,12 @@ pub(crate) fn open(path: &Path) -> io::Result<FileContent> {
     })
 }
 
-/// The same, to be read from its beginning.
+/// Opens a part of a payment file for sequential reading.
 pub(crate) fn read(path: &Path) -> io::Result<OwnedReader> {
     open(path).map(OwnedReader::from)
 }
 
-/// A new part of a payment file; clones write the same one.
+/// A writer for a new part of a payment file. Clones write to the same part.
 #[derive(Clone)]
 pub(crate) struct PaymentFilePart {
     stream: Stream,
@@ -108,7 +110,7 @@ pub(crate) struct PaymentFilePart {
 }
 
 impl PaymentFilePart {
-    /// Makes it, encrypted if the folder's files are.
+    /// Creates the part, encrypted if the directory has encryption enabled.
     pub(crate) fn create(path: &Path) -> io::Result<Self> {
         let keys = keys(root_directory(path), false)?;
         let stream = Stream::new(File::create(path)?);
@@ -116,7 +118,7 @@ impl PaymentFilePart {
         Ok(Self { stream, encryptor: encryptor.map(|writer| Rc::new(RefCell::new(Some(writer)))) })
     }
 
-    /// Makes all of it durable.
+    /// Finishes the part and makes it durable.
     pub(crate) fn finish(&self) -> io::Result<()> {
         if let Some(writer) = self.encryptor.as_ref().and_then(|encryptor| encryptor.borrow_mut().take()) {
             writer.finish()?;
@@ -141,7 +143,7 @@ impl Write for PaymentFilePart {
     }
 }
 
-/// Writes a part anew, under the newest key, with some bytes of it overwritten by zeros. It is there whole at any moment.
+/// Atomically rewrites a part under the newest key, with a range of bytes overwritten by zeros.
 fn rewrite(path: &Path, keys: Arc<Keys>, (offset, size): (u64, u64)) -> io::Result<()> {
     let temp_path = path.with_extension("draft");
     let mut reader = read(path)?;
@@ -155,7 +157,7 @@ fn rewrite(path: &Path, keys: Arc<Keys>, (offset, size): (u64, u64)) -> io::Resu
     File::open(path.parent().unwrap_or(Path::new("")))?.sync_all()
 }
 
-/// Overwrites some bytes of a part, so that nobody reads them again.
+/// Overwrites a range of bytes in a part so that they can no longer be read.
 pub(crate) fn overwrite(path: &Path, offset: u64, size: u64) -> io::Result<()> {
     use std::os::unix::fs::FileExt as _;
     let file = File::options().read(true).write(true).open(path)?;
@@ -168,11 +170,12 @@ pub(crate) fn overwrite(path: &Path, offset: u64, size: u64) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Has all payment files of a folder encrypted under this key from now on, those that are there too. Said again it goes on; with a new key in front
-/// of the old ones, all are encrypted anew. How many files of how many had to be written.
+/// Encrypts all existing and future payment files in a directory under this key. A repeated call resumes the
+/// work. If a new key is listed before the old ones, all files are re-encrypted. Returns the number of files
+/// rewritten and the total number of files.
 ///
 /// # Errors
-/// The key cannot be read, or the disk fails.
+/// Returns an error if the key cannot be read or disk I/O fails.
 pub fn encrypt_all(files: &Path, source: &KeySource) -> io::Result<(u64, u64)> {
     let keys = source.read()?;
     fs::create_dir_all(files)?;
@@ -181,7 +184,7 @@ pub fn encrypt_all(files: &Path, source: &KeySource) -> io::Result<(u64, u64)> {
     file.write_all(source.settings().as_bytes()).and_then(|()| file.sync_all())?;
     fs::rename(&temp_path, files.join(SETTINGS))?;
     let _refreshed = self::keys(files, true)?;
-    // A person who still looks at one of them sends it again.
+    // A user who is still reviewing one of these uploads has to upload it again.
     match fs::remove_dir_all(files.join(UPLOADS)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
         Ok(()) | Err(_) => {}

@@ -1,9 +1,10 @@
-//! What a file says, as its first reading found it, in a compact form for the readings that follow: the run, and reports.
+//! A compact cache of a file's contents, written on the first read and used by later reads: execution and
+//! reports.
 //!
-//! Behind the number of its format, pieces stand in frames of some [`FRAME_BYTES`], each behind its length and a crc32c; the last frame
-//! holds the end. The
-//! extract is a shortcut and nothing more: where a frame is missing or does not hold, the file itself is read on from the
-//! very piece that came last, so the extract need not be durable. What payers wrote is not in it, but in [`crate::texts`].
+//! After the format number, records are stored in frames of about [`FRAME_BYTES`], each preceded by its
+//! length and a crc32c. The last frame holds the end marker. The extract is only a cache: if a frame is
+//! missing or invalid, reading continues in the original file right after the last record returned, so the
+//! extract need not be durable. Payers' remittance texts are stored separately, in [`crate::texts`].
 
 use crate::format;
 use crate::frame::{FrameWriter, FrameReader};
@@ -12,19 +13,19 @@ use crate::reason::{FileError, Reason};
 use crate::texts::RecordWriter;
 use std::io::{Read, Write};
 
-/// A frame goes when it has so many bytes.
+/// The size at which a frame is written.
 const FRAME_BYTES: usize = 64 << 10;
 
-/// No frame is longer: the last piece in it may be a long one.
+/// The maximum frame size. It allows for a long final record.
 const FRAME_BYTES_MAX: usize = 1 << 20;
 
-/// A source that writes down what it reads on the way.
+/// A source that writes an extract of the records as it reads them.
 pub(crate) struct ExtractWriter<S, W: Write> {
     source: S,
     out: W,
     texts: RecordWriter<W>,
     frame: Vec<u8>,
-    /// Something could not be written: what is there ends before its end.
+    /// Whether a write failed, which leaves the extract truncated.
     write_failed: bool,
 }
 
@@ -35,7 +36,7 @@ impl<S: ItemSource, W: Write> ExtractWriter<S, W> {
         Self { source, out, texts, frame: Vec::with_capacity(FRAME_BYTES * 2), write_failed }
     }
 
-    /// Makes sure that what payers wrote is written down.
+    /// Ensures that the payers' remittance texts are written.
     pub(crate) fn finish(self) -> std::io::Result<()> {
         self.texts.finish()
     }
@@ -70,25 +71,25 @@ impl<S: ItemSource, W: Write> ItemSource for ExtractWriter<S, W> {
     }
 }
 
-/// A source that reads an extract, and where that ends before its end the file.
+/// A source that reads an extract and falls back to the original file if the extract is truncated.
 pub(crate) struct Extract<'a, R> {
     reader: R,
     frame: Vec<u8>,
-    /// Where the next piece begins.
+    /// The offset of the next record in the frame.
     offset: usize,
     format: Format,
-    /// Whether its beginning was read.
+    /// Whether the start of the extract has been read.
     has_started: bool,
-    /// Pieces that were read.
+    /// The number of records read.
     count: u64,
     open: Box<dyn Fn() -> Result<Box<dyn ItemSource + 'a>, FileError> + 'a>,
-    /// The file, once it is read instead.
+    /// The original file, after falling back to it.
     file: Option<Box<dyn ItemSource + 'a>>,
 }
 
 #[allow(clippy::option_option, reason = "the outer one is 'it does not hold', the inner one what is there")]
 impl<'a, R: Read> Extract<'a, R> {
-    /// `open` opens the file itself.
+    /// Creates a reader. `open` opens the original file.
     pub(crate) fn new(
         reader: R,
         open: impl Fn() -> Result<Box<dyn ItemSource + 'a>, FileError> + 'a,
@@ -98,7 +99,7 @@ impl<'a, R: Read> Extract<'a, R> {
         Self { reader, frame, offset: 0, format, has_started: false, count: 0, open, file: None }
     }
 
-    /// The next piece, or at the end nothing; outside nothing where the extract does not hold.
+    /// Returns the next record, `Some(None)` at the end, or `None` if the extract is invalid.
     fn read(&mut self) -> Option<Option<FileElement>> {
         if self.offset == self.frame.len() {
             let mut head = [0; 8];
@@ -128,7 +129,7 @@ impl<'a, R: Read> Extract<'a, R> {
         Some(record)
     }
 
-    /// Opens the file and passes over what was read already.
+    /// Opens the original file and skips the records that were already read.
     fn fall_back(&mut self) -> Result<Box<dyn ItemSource + 'a>, FileError> {
         let mut file = (self.open)()?;
         for _ in 0..self.count {

@@ -1,8 +1,8 @@
-//! Where files lie while they are done: each in a folder of its own, with the rules it was taken under and the outcomes
-//! of its items.
+//! On-disk store for payment files being processed. Each file has its own directory, which also holds the
+//! rules it was accepted under and the outcomes of its items.
 //!
-//! A file is durable here before the registry knows it, so a file that the registry of these books knows is found
-//! here, to go on with or to answer about. The folder's name is the file's key and the beginning of its hash.
+//! A file is durable here before it is registered, so any file in this ledger's registry can be found here to
+//! resume it or report on it. The directory name is the file's key followed by a prefix of its hash.
 
 use crate::ledger::{LedgerError, PaymentLedger, known_accounts};
 use crate::check::{CheckedFile, check};
@@ -35,37 +35,39 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
-/// The file of ids that several items have.
+/// Name of the file that lists the ids shared by several items.
 const SHARED_IDS_FILE: &str = "twice";
 
-/// The file of those that are the same items once more. Releases before 0.3.0 wrote none, and took all of them for that.
+/// Name of the file that lists the shared ids whose items are exact duplicates. Releases before 0.3.0 did not
+/// write it and treated all shared ids as duplicates.
 const DUPLICATES_FILE: &str = "twice.alike";
 
-/// The file of what it comes to, as [`totals`] writes that. Releases before 0.3.0 wrote none.
+/// Name of the file that holds the totals, in the format of [`totals`]. Releases before 0.3.0 did not write
+/// it.
 const TOTALS_FILE: &str = "totals";
 
-/// See the module's words.
+/// The payment file store. See the module documentation.
 #[derive(Clone, Debug)]
 pub struct FileStore {
     directory: PathBuf,
 }
 
-/// A file that lies on the desk.
+/// A payment file in the store.
 #[derive(Debug)]
 pub struct StoredFile {
     pub(crate) directory: PathBuf,
-    /// The rules it was taken under.
+    /// The rules that the file was accepted under.
     pub rules: Rules,
-    /// The names of its items.
+    /// Derives the ids of the file's items.
     pub(crate) ids: FileIds,
 }
 
-/// Why a file could not be looked at or laid down.
+/// An error from inspecting or storing a payment file.
 #[derive(Debug)]
 pub enum FileStoreError {
-    /// The file is refused.
+    /// The file was rejected.
     Rejected(FileError),
-    /// The disk.
+    /// An I/O error.
     Io(PathBuf, io::Error),
 }
 
@@ -102,7 +104,7 @@ pub(crate) fn io_error_at(path: &Path) -> impl Fn(io::Error) -> FileStoreError +
     move |error| FileStoreError::Io(path.clone(), error)
 }
 
-/// Reads through, into a hash and if it is to be kept a copy, and tells how far it is.
+/// A reader that hashes its input, optionally copies it, and reports progress.
 struct HashingReader<'a> {
     from: Box<dyn Read>,
     copy: Option<PaymentFilePart>,
@@ -123,10 +125,11 @@ impl Read for HashingReader<'_> {
     }
 }
 
-/// Reads a file to its end and says what it holds, without keeping anything. `watch` is told of every piece's bytes.
+/// Reads a file to the end and summarises its contents without storing anything. `on_progress` is called with
+/// the size in bytes of each chunk.
 ///
 /// # Errors
-/// Why it is refused.
+/// Returns an error if the file is rejected.
 pub fn inspect(
     path: &Path,
     rules: &Rules,
@@ -137,15 +140,15 @@ pub fn inspect(
     inspect_and_copy(path, rules, submission, None, &books, on_progress)
 }
 
-/// What books are asked for while a file is read.
+/// The ledger queries that are needed while a file is read.
 struct LedgerQueries<'b> {
-    /// How many commands they have had, for others to go first.
+    /// Returns the number of commands the ledger has received, so that reading can yield to other clients.
     commands: &'b dyn Fn() -> u64,
-    /// Which accounts they have.
+    /// Looks up which accounts exist.
     known: &'b KnownAccounts<'b>,
 }
 
-/// `kept` takes a copy of the file, an extract of it, what payers wrote, and an index of the payments.
+/// Inspects a file. `outputs` receives a copy of the file, its extract, the payer texts and a payment index.
 fn inspect_and_copy(
     path: &Path,
     rules: &Rules,
@@ -178,7 +181,7 @@ fn inspect_and_copy(
     Ok(FileInspection { checked, file, starts_on: None })
 }
 
-/// How the registry is to know a file.
+/// Builds the registry record for a file.
 fn describe(
     checked: &CheckedFile,
     content: [u8; 32],
@@ -196,13 +199,13 @@ fn describe(
         Acceptance::Whole | Acceptance::Held => check_all_or_nothing(checked, submission.chain_max)?,
     };
     let earliest = rules.earliest_business_day(submission.today, submission.now);
-    // What is for a day off is done on the next business day.
+    // A payment due on a holiday is made on the next business day.
     let rolled = |day| rules.holidays().map_or(day, |holidays| holidays.rolled(day));
     let first_on = checked.first_on.map_or(earliest, |requested| rolled(requested).max(earliest));
     Ok(BatchFile {
         key: FileIds::new(&head.initiator, &message_id).key(),
         message_id,
-        // The key is of the whole name; the registry shows as much of it as it takes.
+        // The key is derived from the full name; the registry stores the name truncated to its limit.
         initiator: head.initiator[..head.initiator.floor_char_boundary(TEXT_BYTES_MAX)].to_owned(),
         format: checked.format.name().to_owned(),
         content: if submission.only_new { content_of_new(content) } else { content },
@@ -216,23 +219,25 @@ fn describe(
     })
 }
 
-/// What a file comes to, as the registry has it.
+/// Returns a file's total as the registry records it.
 fn sum_of(checked: &CheckedFile) -> Amount {
     let sum = if checked.ledger == 0 { checked.sum.0 } else { checked.minor };
     Amount::new(if checked.requests_amount_due { 0 } else { sum })
 }
 
-/// How many items a file has, what they come to, and the number of their currency.
+/// Formats a file's item count, total amount and numeric currency code.
 fn totals(items: u64, sum: Amount, ledger: LedgerCode) -> String {
     format!("{items} {} {}", sum.get(), ledger.get())
 }
 
-/// What names a file of which only those payments are made that are new: given whole under the same message id, it is another file.
+/// Derives the content hash for a submission of only the new payments in a file. Submitting the complete file
+/// under the same message id therefore counts as a different file.
 pub fn content_of_new(content: [u8; 32]) -> [u8; 32] {
     Sha256::new().chain_update(content).chain_update(b"only new payments").finalize().into()
 }
 
-/// All items or none, of transfers of one day: in one linked command where that holds them, else by reservations.
+/// Validates an all-or-nothing file, which must contain only transfers for a single day. It runs as one
+/// linked command if it fits, and through reservations otherwise.
 fn check_all_or_nothing(checked: &CheckedFile, chain_max: usize) -> Result<Acceptance, FileError> {
     let rejected = |reason, message: String| Err(FileError::of(reason, "group header", message));
     if let Some((position, id, error)) = checked.listed_errors.first() {
@@ -261,16 +266,16 @@ fn check_all_or_nothing(checked: &CheckedFile, chain_max: usize) -> Result<Accep
 }
 
 impl FileStore {
-    /// A desk in a folder, which is made when something is laid down.
+    /// Creates a store in a directory. The directory is created when the first file is stored.
     pub fn new(directory: impl Into<PathBuf>) -> Self {
         Self { directory: directory.into() }
     }
 
-    /// Looks at a file and, unless it is refused, lays it down, durable. One that the registry knows lies here already, and
-    /// goes on under the rules that it was taken under.
+    /// Validates a file and stores it durably unless it is rejected. A file that is already registered is
+    /// already stored, and resumes under the rules it was originally accepted under.
     ///
     /// # Errors
-    /// Why it is refused, or what the disk says.
+    /// Returns an error if the file is rejected or an I/O operation fails.
     pub fn store<B: PaymentLedger + ?Sized>(
         &self,
         books: &B,
@@ -291,13 +296,13 @@ impl FileStore {
         let inspected = inspected.map(|inspected| if has_no_day { inspected.for_new_ledger(rules) } else { inspected });
         let result = inspected.and_then(|inspected| self.commit_draft(books, &draft, &inspected.file).map(|()| inspected));
         if result.is_err() {
-            // What is refused is not kept; what can't be removed is overwritten by the next one.
+            // Discard a rejected file. If removal fails, the next draft overwrites it.
             drop(fs::remove_dir_all(&draft));
         }
         result
     }
 
-    /// The draft takes the file's place, unless the file was taken before.
+    /// Moves the draft to the file's final path, unless the file was already accepted.
     fn commit_draft<B: PaymentLedger + ?Sized>(
         &self,
         books: &B,
@@ -306,7 +311,7 @@ impl FileStore {
     ) -> Result<(), FileStoreError> {
         let directory = self.directory_of(file.key, &file.content);
         if directory.exists() {
-            // Where the registry can't be asked, what lies here stays.
+            // If the registry cannot be queried, keep the stored file.
             let is_file =
                 |entry: &BatchEntry| entry.file.key == file.key && entry.file.content == file.content;
             if books.batches(Some(&file.message_id)).map_or(true, |known| known.iter().any(is_file)) {
@@ -318,31 +323,33 @@ impl FileStore {
         File::open(&self.directory).and_then(|directory| directory.sync_all()).map_err(io_error_at(&self.directory))
     }
 
-    /// Where all files lie.
+    /// Returns the store's root directory.
     pub(crate) fn directory(&self) -> &Path {
         &self.directory
     }
 
-    /// A place beside the files for one that is still being made.
+    /// Returns a path in the store for a file that is still being written.
     pub(crate) fn draft(&self, name: &str) -> Result<PathBuf, FileStoreError> {
         fs::create_dir_all(&self.directory).map_err(io_error_at(&self.directory))?;
         Ok(self.directory.join(name))
     }
 
-    /// Gives what payers wrote about standing instructions to all nodes of a cluster; names those that don't take it.
+    /// Replicates the payer texts of standing instructions to all cluster nodes. Returns the nodes that did
+    /// not accept them.
     ///
     /// # Errors
-    /// As [`Filed::share`].
+    /// Same as [`StoredFile::replicate`].
     pub fn replicate_instruction_texts(&self, given: &RegistrationSummary, nodes: &dyn TextNodes) -> Result<Vec<String>, RunError> {
         let Some((directory, key)) = &given.texts else { return Ok(Vec::new()) };
         Ok(texts::replicate(directory, *key, nodes).map_err(io_error_at(directory))??)
     }
 
-    /// Erases what was written about a standing instruction, here and on the nodes; names those that can't be asked, and says whether
-    /// there was something. What the payments tell that it has made goes with their files.
+    /// Erases the texts of a standing instruction, locally and on the nodes. Returns the unreachable nodes
+    /// and whether any text existed. The texts of payments that the instruction made are erased with their
+    /// files.
     ///
     /// # Errors
-    /// Where the disk fails, or no node can be asked.
+    /// Returns an error if an I/O operation fails or no node is reachable.
     pub fn erase_instruction(
         &self,
         name: &str,
@@ -365,7 +372,7 @@ impl FileStore {
         Ok((missing, existed))
     }
 
-    /// What lies here in folders that begin with a key.
+    /// Lists the subdirectories whose names start with a file key.
     fn directories(&self) -> impl Iterator<Item = (u128, PathBuf)> {
         let directories = fs::read_dir(&self.directory).into_iter().flatten().flatten().map(|entry| entry.path());
         directories.filter_map(|directory| {
@@ -374,7 +381,7 @@ impl FileStore {
         })
     }
 
-    /// What payers wrote in the files that lie here.
+    /// Returns the payer texts of the stored files.
     pub fn payer_texts(&self) -> RemittanceStore {
         RemittanceStore::new(self.directories().collect())
     }
@@ -383,18 +390,18 @@ impl FileStore {
         self.directory.join(format!("{key:032x}-{}", HEXLOWER.encode(&content[..4])))
     }
 
-    /// A file of the registry, as it lies here.
+    /// Opens the stored file for a registry entry.
     ///
     /// # Errors
-    /// Where it doesn't lie here, or its rules can't be read.
+    /// Returns an error if the file is not in the store or its rules cannot be read.
     pub fn find(&self, entry: &BatchEntry) -> Result<StoredFile, FileStoreError> {
         self.open_stored(&entry.file)
     }
 
-    /// A file that was laid down, whether the registry knows it or not.
+    /// Opens a stored file, whether or not it is registered.
     ///
     /// # Errors
-    /// As [`Self::find`].
+    /// Same as [`Self::find`].
     pub fn open_stored(&self, file: &BatchFile) -> Result<StoredFile, FileStoreError> {
         let directory = self.directory_of(file.key, &file.content);
         let path = directory.join("rules.toml");
@@ -404,10 +411,10 @@ impl FileStore {
         Ok(StoredFile { directory, rules, ids: FileIds::from_key(file.key) })
     }
 
-    /// Removes a file that was laid down and is not entered in the registry.
+    /// Removes a file that was stored but not registered.
     ///
     /// # Errors
-    /// Where the disk does not let go of it.
+    /// Returns an error if the directory cannot be removed.
     pub fn remove(&self, file: &BatchFile) -> Result<(), FileStoreError> {
         let directory = self.directory_of(file.key, &file.content);
         fs::remove_dir_all(&directory).map_err(io_error_at(&directory))
@@ -415,11 +422,12 @@ impl FileStore {
 }
 
 impl StoredFile {
-    /// Carries out what of the file is due, in as many passes as it takes. `watch` is told how far each is.
+    /// Executes the file's due items, in as many passes as needed. `on_progress` receives the progress of
+    /// each pass.
     ///
     /// # Errors
-    /// See [`RunFault`]; what was done is kept, and the same call goes on. Nothing is done of a file that comes to something else than the
-    /// registry was told.
+    /// See [`RunError`]. Completed work is preserved, and calling again resumes it. Nothing is executed if
+    /// the file's totals differ from those in the registry.
     pub fn execute<B: PaymentLedger + ?Sized>(
         &self,
         books: &B,
@@ -433,20 +441,21 @@ impl StoredFile {
         loop {
             let known = |ids: &[AccountId]| known_accounts(books, ids);
             let mut source = ResolvingSource::new(self.source()?, &known);
-            // Its source tells what stands there twice.
+            // The source itself marks duplicate items.
             let job = FileRun { entry: &entry, rules: &self.rules, duplicates: &HashSet::new(), today };
             let outcome = run(books, &job, &mut source, &mut spool, on_progress)?;
             if !outcome.state.is_decided() {
                 return Ok(outcome);
             }
-            // Decided, by this run or because it was cancelled: the entry tells.
+            // The file was decided by this run or was cancelled; reload its entry to find out which.
             let known = books.batches(Some(&entry.file.message_id))?;
             let key = entry.file.key;
             entry = known.into_iter().find(|known| known.file.key == key).unwrap_or(entry);
         }
     }
 
-    /// Who enters a file says what it comes to, and whether somebody has to release it hangs on that.
+    /// Verifies the registered totals. The submitter declares them, and they determine whether the file needs
+    /// approval.
     fn verify_totals(&self, registered: &BatchFile) -> Result<(), RunError> {
         if self.totals()? == totals(registered.items, registered.sum, registered.ledger) {
             return Ok(());
@@ -456,7 +465,7 @@ impl StoredFile {
         Err(FileError::of(Reason::ControlSumWrong, "", message).into())
     }
 
-    /// What the file comes to, as it was found when it was laid down.
+    /// Returns the totals that were calculated when the file was stored.
     fn totals(&self) -> Result<String, FileStoreError> {
         let path = self.directory.join(TOTALS_FILE);
         match fs::read_to_string(&path) {
@@ -468,10 +477,10 @@ impl StoredFile {
         }
     }
 
-    /// What the file says, from its beginning: out of its extract, as far as there is one.
+    /// Returns the file's contents from the beginning, read from its extract as far as one exists.
     ///
     /// # Errors
-    /// Where it can't be read.
+    /// Returns an error if the file cannot be read.
     pub fn source(&self) -> Result<Box<dyn ItemSource + '_>, FileStoreError> {
         let (source, ids) = (self.raw_source()?, self.hashes(SHARED_IDS_FILE)?);
         if ids.is_empty() {
@@ -500,11 +509,12 @@ impl StoredFile {
         Ok(open(BufReader::with_capacity(1 << 20, file), &self.rules)?)
     }
 
-    /// Erases what payers wrote: of one payment, or of all. The sender keeps the file; here its copy goes, and of what is needed
-    /// to tell what became of it the ids and amounts stay. False where the file has no such payment.
+    /// Erases the payer texts of one payment or of all payments. The local copy of the file is deleted (the
+    /// sender has the original); the ids and amounts needed for status reports are retained. Returns `false`
+    /// if the file has no such payment.
     ///
     /// # Errors
-    /// Where the file can't be told without its copy, or the disk fails.
+    /// Returns an error if the extract cannot replace the copy of the file, or an I/O operation fails.
     pub fn erase(&self, item: Option<&Item>) -> Result<bool, FileStoreError> {
         if !self.verify_and_sync_extract(item)? {
             return Ok(false);
@@ -523,16 +533,16 @@ impl StoredFile {
         Ok(true)
     }
 
-    /// Writes down anew what payers wrote, for a file whose items do not say it themselves.
+    /// Rewrites the payer texts of a file whose items do not carry them.
     ///
     /// # Errors
-    /// Where the file can't be read, or the disk fails.
+    /// Returns an error if the file cannot be read or an I/O operation fails.
     pub(crate) fn rewrite_texts(&self, texts: &mut dyn FnMut(&Item) -> Option<Texts>) -> Result<(), FileStoreError> {
         self.write_texts(self.source()?.as_mut(), &mut |item| item.texts = texts(item).map(Box::new))?;
         texts::index(&self.directory, self.ids).map_err(io_error_at(&self.directory))
     }
 
-    /// Writes what payers wrote, as a source tells it and `change` leaves it, without its index.
+    /// Writes the payer texts from `source` after applying `change`. Does not write their index.
     fn write_texts(
         &self,
         source: &mut dyn ItemSource,
@@ -550,16 +560,18 @@ impl StoredFile {
         recording.finish().and_then(|()| part.finish()).map_err(io_error_at(&path))
     }
 
-    /// Gives what payers wrote to all nodes of a cluster, once; names those that don't take it, with the reason.
+    /// Replicates the payer texts to all cluster nodes, once. Returns the nodes that did not accept them,
+    /// each with the reason.
     ///
     /// # Errors
-    /// Where the texts can't be read, or no node can be asked.
+    /// Returns an error if the texts cannot be read or no node is reachable.
     pub fn replicate(&self, nodes: &dyn TextNodes) -> Result<Vec<String>, RunError> {
         let shared = texts::replicate(&self.directory, self.ids.key(), nodes).map_err(io_error_at(&self.directory))?;
         Ok(shared?)
     }
 
-    /// Makes sure that the extract tells the whole file, and is durable; says whether the file has the item that is asked for.
+    /// Verifies that the extract covers the entire file and syncs it to disk. Returns whether the file
+    /// contains the requested item.
     fn verify_and_sync_extract(&self, item: Option<&Item>) -> Result<bool, FileStoreError> {
         let path = self.directory.join("extract");
         let corrupt_extract = || Err(FileError::format("", "the extract of the file is damaged"));
@@ -574,24 +586,25 @@ impl StoredFile {
         Ok(is_known)
     }
 
-    /// Its items' outcomes.
+    /// Opens the outcomes of the file's items.
     ///
     /// # Errors
-    /// Where they can't be opened.
+    /// Returns an error if the outcomes cannot be opened.
     pub fn spool(&self) -> Result<Spool, FileStoreError> {
         let path = self.directory.join("outcomes");
         Spool::open(&path).map_err(io_error_at(&path))
     }
 
-    /// Whether what became of its items lies here too: a file that was done from elsewhere is here without it.
+    /// Returns whether the item outcomes are stored here too. They are missing if the file was executed
+    /// elsewhere.
     ///
     /// # Errors
-    /// Where the outcomes can't be looked at.
+    /// Returns an error if the outcomes file cannot be inspected.
     pub fn has_outcomes(&self, entry: &BatchEntry) -> Result<bool, FileStoreError> {
         has_outcomes(&self.directory, entry)
     }
 
-    /// Hashes of ids that were found more than once, from the file of this name.
+    /// Reads the hashes of repeated ids from the named file.
     fn hashes(&self, name: &str) -> Result<HashSet<u64>, FileStoreError> {
         let path = self.directory.join(name);
         let bytes = fs::read(&path).map_err(io_error_at(&path))?;
@@ -609,11 +622,11 @@ pub(crate) fn has_outcomes(directory: &Path, entry: &BatchEntry) -> Result<bool,
     }
 }
 
-/// Erases what payers wrote in a file on all nodes of a cluster, of one payment or of all, wherever the file lies. Names the nodes
-/// that can't be asked, with the reason, and says whether there was something.
+/// Erases the payer texts of one payment or of all payments in a file on every cluster node, wherever the
+/// file is stored. Returns the unreachable nodes, each with the reason, and whether any text existed.
 ///
 /// # Errors
-/// Where no node can be asked.
+/// Returns an error if no node is reachable.
 pub fn erase_everywhere(
     nodes: &Arc<dyn TextNodes>,
     entry: &BatchEntry,
@@ -623,7 +636,7 @@ pub fn erase_everywhere(
     erase_on_nodes(nodes, names, item.map(|item| names.item(item, 0)))
 }
 
-/// Writes down what a file's folder holds.
+/// Writes the contents of a payment file's directory.
 fn write_draft(
     draft: &Path,
     path: &Path,
@@ -649,7 +662,7 @@ fn write_draft(
     let names = FileIds::from_key(inspected.file.key);
     let CheckedFile { shared_ids: shared, duplicates: twice, .. } = &inspected.checked;
     if !shared.is_empty() {
-        // Only now it is known which items share an id.
+        // The items that share an id are known only after the first pass.
         let shared = SharedIds { names: shared.clone(), duplicates: Some(twice.clone()) };
         let filed = StoredFile { directory: draft.to_owned(), rules: rules.clone(), ids: names };
         filed.write_texts(&mut Disambiguator::new(filed.file()?, shared), &mut |_| {})?;
@@ -680,8 +693,8 @@ fn hash_bytes(hashes: &HashSet<u64>) -> Vec<u8> {
     hashes.iter().flat_map(|hash| hash.to_le_bytes()).collect()
 }
 
-/// In major units, a sum of a file as the registry keeps it: of one currency in its minor units, of several as a control
-/// sum.
+/// Formats a file's registry sum in major units. The registry stores minor units for a single currency and a
+/// control sum for several.
 pub fn format_sum(file: &BatchFile, sum: Amount) -> String {
     if file.ledger.is_zero() {
         Sum(sum.get()).to_string()

@@ -1,16 +1,17 @@
-//! What the stores beside a payment file begin with: which store it is, and the number of its format.
+//! Headers of the stores that accompany a payment file. A header identifies the store and its format version.
 //!
-//! The number rises with any change of a store's bytes (`compat/README.md`). Extracts of release 0.1.0 begin without: their number is 1.
-//! Outcomes bear theirs in each record, as each stands in a place of its own ([`crate::spool`]).
+//! The version is incremented on any change to a store's encoding (`compat/README.md`). Extracts written by
+//! release 0.1.0 have no header and are version 1. Outcomes carry their version in every record, because each
+//! record is stored at its own offset ([`crate::spool`]).
 
-/// A kind of store.
+/// The format of one kind of store.
 pub(crate) struct Format {
     magic: [u8; 8],
-    /// What is written.
+    /// The version that this release writes.
     pub(crate) version: u32,
 }
 
-/// The bytes before everything else.
+/// The size of the header in bytes.
 pub(crate) const HEADER_BYTES: usize = 16;
 
 pub(crate) const EXTRACT: Format = Format { magic: *b"FENEXTRA", version: 2 };
@@ -18,7 +19,7 @@ pub(crate) const TEXTS: Format = Format { magic: *b"FENTEXTS", version: 1 };
 pub(crate) const PAYMENTS: Format = Format { magic: *b"FENPAYED", version: 2 };
 
 impl Format {
-    /// Magic, number, 4 zeros.
+    /// Returns the header: magic, version and 4 zero bytes.
     pub(crate) fn header(&self) -> [u8; HEADER_BYTES] {
         let mut header = [0; HEADER_BYTES];
         header[..8].copy_from_slice(&self.magic);
@@ -26,12 +27,12 @@ impl Format {
         header
     }
 
-    /// Whether a store that begins so has a head.
+    /// Returns whether a store that starts with these bytes has a header.
     pub(crate) fn has_header(&self, first: [u8; 8]) -> bool {
         first == self.magic
     }
 
-    /// Whether the rest of a head is the one that this release writes.
+    /// Returns whether the rest of a header matches the one that this release writes.
     pub(crate) fn is_current(&self, rest: [u8; 8]) -> bool {
         rest == self.header()[8..]
     }
@@ -85,7 +86,7 @@ mod tests {
             fen_kept::formats::assert_unchanged(&format!("payment-{store} {version}"), parts);
         };
         check_format("extract", EXTRACT.version, &[&extract]);
-        // What the first release wrote has no head, and is the same otherwise.
+        // The first release wrote the same encoding without a header.
         check_format("extract", 1, &[&extract[HEADER_BYTES..]]);
         check_format("texts", TEXTS.version, &[&read(&written), &read(&index)]);
         check_format("outcomes", 0, &[&read(&outcomes)]);

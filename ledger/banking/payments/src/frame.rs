@@ -1,4 +1,4 @@
-//! Pieces of payment files as bytes, as the extract and the store of texts have them.
+//! Binary encoding of payment file records, as used by the extract and the text store.
 
 use crate::item::{Operation, Block, FileElement, Format, FileHeader, Item, Party, Sum};
 use crate::reason::{ItemError, Reason};
@@ -11,7 +11,7 @@ const BLOCK: u8 = 2;
 const ITEM: u8 = 3;
 const END: u8 = 4;
 
-/// By their numbers in extracts: new ones come last.
+/// The index is the format's number in extracts, so append new formats at the end.
 const FORMATS: [Format; 8] = [
     Format::CreditTransfer(9),
     Format::CreditTransfer(11),
@@ -25,7 +25,7 @@ const FORMATS: [Format; 8] = [
 
 const OPERATIONS: [Operation; 3] = [Operation::Transfer, Operation::Disburse, Operation::Repay];
 
-/// Pieces as bytes: numbers behind the count of their bytes, texts behind their length.
+/// Encodes records. Numbers are prefixed with their byte count and strings with their length.
 pub(crate) struct FrameWriter<'a>(pub(crate) &'a mut Vec<u8>);
 
 impl FrameWriter<'_> {
@@ -99,7 +99,7 @@ impl FrameWriter<'_> {
         self.number(u128::try_from(value).unwrap_or_default());
     }
 
-    /// No number that a file may leave out is the largest there is.
+    /// Encodes `None` as the maximum value, which no optional number in a file can have.
     fn optional(&mut self, value: Option<u128>) {
         self.number(value.unwrap_or(u128::MAX));
     }
@@ -114,7 +114,7 @@ impl FrameWriter<'_> {
     }
 }
 
-/// The bytes of a frame that were not read yet.
+/// The unread bytes of a frame.
 pub(crate) struct FrameReader<'a>(pub(crate) &'a [u8]);
 
 #[allow(clippy::option_option, reason = "the outer one is 'it does not hold', the inner one what is there")]

@@ -1,8 +1,10 @@
-//! Names that follow from a file: its key, and its items' ids.
+//! Identifiers derived from a payment file: the file's key and the ids of its items.
 //!
-//! Two banks' clients may use the same message id, so the key takes the initiating party in; two files of one party may
-//! not. An item is named by its end-to-end id; where there is none (`NOTPROVIDED`), by its instruction's, and at last by its place in the
-//! file: under one key there is one content. Of several items with one id (`shared_ids.rs`) the first has it, the others are told apart.
+//! Two clients may use the same message id, so the key includes the initiating party; two files from the same
+//! party must not share one. An item is identified by its end-to-end id, or by its instruction id if there is
+//! none (`NOTPROVIDED`), or finally by its position in the file, which is stable because a key has only one
+//! content. If several items share an id (`shared_ids.rs`), the first keeps it and the others are
+//! disambiguated.
 
 use crate::item::Item;
 use fen_book::{Transfer, TransferId};
@@ -10,14 +12,14 @@ use uuid::Uuid;
 
 const FILES: Uuid = Uuid::from_u128(0x2f57_8a1c_54d3_5b0e_8c61_f3f9_0d4e_77a2);
 
-/// The names of one file.
+/// Derives the identifiers of one file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FileIds {
     key: Uuid,
 }
 
 impl FileIds {
-    /// Of a file of this party, with this message id.
+    /// Creates the identifiers for a file with this initiating party and message id.
     pub fn new(initiator: &str, message_id: &str) -> Self {
         let mut name = Vec::with_capacity(initiator.len() + message_id.len() + 1);
         name.extend_from_slice(initiator.as_bytes());
@@ -26,17 +28,17 @@ impl FileIds {
         Self { key: Uuid::new_v5(&FILES, &name) }
     }
 
-    /// Of a file that is known by its key.
+    /// Creates the identifiers for a file with a known key.
     pub fn from_key(key: u128) -> Self {
         Self { key: Uuid::from_u128(key) }
     }
 
-    /// The file's key in the registry.
+    /// Returns the file's key in the registry.
     pub fn key(&self) -> u128 {
         self.key.as_u128()
     }
 
-    /// The id under which the books know an item.
+    /// Returns an item's id in the ledger.
     pub fn item(&self, item: &Item, position: u64) -> u128 {
         let name = match (item.name(), &item.disambiguator) {
             (Some(name), None) => return Uuid::new_v5(&self.key, name.as_bytes()).as_u128(),
@@ -46,18 +48,18 @@ impl FileIds {
         Uuid::new_v5(&self.key, name.as_bytes()).as_u128()
     }
 
-    /// An id that follows from an item's: of its loan, its hold, or a further attempt.
+    /// Derives an id from an item's id: for its loan, its hold or a further attempt.
     pub fn derived(item: u128, purpose: &str) -> u128 {
         Uuid::new_v5(&Uuid::from_u128(item), purpose.as_bytes()).as_u128()
     }
 }
 
-/// The id of the payment that takes another one back: there is one, however often that is asked for.
+/// Returns the id of the payment that reverses `payment`. The id is deterministic, so reversal is idempotent.
 pub fn reversal(payment: u128) -> u128 {
     fen_book::reversal::reversal_id(TransferId::new(payment)).get()
 }
 
-/// Whether a payment takes back the one that it refers to.
+/// Returns whether a payment reverses the payment that it refers to.
 pub fn is_reversal(transfer: &Transfer) -> bool {
     fen_book::reversal::takes_back(transfer).is_some()
 }

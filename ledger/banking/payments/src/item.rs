@@ -1,4 +1,4 @@
-//! What a file holds, whatever its format: a head, blocks, and items, one after the other.
+//! The format-independent content of a payment file: a header, followed by blocks and their items.
 
 pub use crate::values::Sum;
 
@@ -8,21 +8,21 @@ use fen_book::loan::product::SpecifiedTerms;
 use fen_terms::{Currency, Day};
 use std::fmt;
 
-/// The forms a file can have.
+/// Supported file formats.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Format {
-    /// ISO 20022 customer credit transfer initiation, of version 3, 9 or 11.
+    /// ISO 20022 customer credit transfer initiation, version 3, 9 or 11.
     CreditTransfer(u8),
-    /// ISO 20022 customer direct debit initiation, of version 2, 8 or 10.
+    /// ISO 20022 customer direct debit initiation, version 2, 8 or 10.
     DirectDebit(u8),
-    /// Rows with columns.
+    /// Comma-separated values.
     Csv,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Ndjson,
 }
 
 impl Format {
-    /// The ISO message's name; for the others what their results call them.
+    /// Returns the ISO message name, or for other formats the name used in results.
     pub const fn name(self) -> &'static str {
         match self {
             Self::CreditTransfer(3) => "pain.001.001.03",
@@ -43,72 +43,72 @@ impl fmt::Display for Format {
     }
 }
 
-/// What a file says of itself.
+/// A file's header.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct FileHeader {
-    /// Its name, given by its maker; empty where the format has none.
+    /// The id assigned by the sender. Empty if the format has none.
     pub message_id: String,
-    /// Who made it.
+    /// The initiating party.
     pub initiator: String,
-    /// When, as it is written.
+    /// Creation time, as written in the file.
     pub created: String,
-    /// How many items it says it has.
+    /// Declared number of items.
     pub items: Option<u64>,
-    /// What it says they come to.
+    /// Declared control sum.
     pub sum: Option<Sum>,
-    /// Whether it is to be taken item by item.
+    /// Whether items are accepted individually or all or nothing.
     pub acceptance: Acceptance,
 }
 
-/// A part of a file with a common account or day; files without blocks have one, without a name.
+/// A group of items with a common account or date. A file without blocks has a single unnamed one.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Block {
-    /// Its name.
+    /// The block's id.
     pub id: String,
-    /// How many items it says it has.
+    /// Declared number of items.
     pub items: Option<u64>,
-    /// What it says they come to.
+    /// Declared control sum.
     pub sum: Option<Sum>,
-    /// Who pays all of them, or in a file of direct debits who is paid.
+    /// The debtor of all items, or the creditor in a direct debit file.
     pub party: Party,
 }
 
-/// Somebody who pays or is paid, as a file names him.
+/// A debtor or creditor, as named in the file.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Party {
-    /// His name.
+    /// The party's name.
     pub name: String,
-    /// His account as it came, where that is more than an id of the bank's own: an IBAN, or a name.
+    /// The account as given, if it is not just an internal id: an IBAN or a name.
     pub account: String,
 }
 
-/// What a payer wrote about one payment. The books never have it; see [`crate::texts`].
+/// The free text that the payer supplied with a payment. Never stored in the ledger; see [`crate::texts`].
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Texts {
-    /// Who pays, where his block does not say it.
+    /// The debtor, if the block does not specify one.
     pub debtor: Party,
-    /// Who is paid.
+    /// The creditor.
     pub creditor: Party,
-    /// What it is for, line by line.
+    /// Remittance information, line by line.
     pub remittance: Vec<String>,
     /// The creditor's reference.
     pub reference: String,
 }
 
-/// What an item asks for.
+/// The operation that an item requests.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub enum Operation {
-    /// Money from one account to another.
+    /// A transfer between two accounts.
     #[default]
     Transfer,
-    /// A loan, or a draw of one, to the account that is credited.
+    /// Disbursement of a loan, or a draw on one, to the credit account.
     Disburse,
-    /// A repayment from the account that is debited.
+    /// A repayment from the debit account.
     Repay,
 }
 
 impl Operation {
-    /// The name in CSV, NDJSON and results.
+    /// Returns the name used in CSV, NDJSON and results.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Transfer => "transfer",
@@ -117,63 +117,65 @@ impl Operation {
         }
     }
 
-    /// The act of a name.
+    /// Parses an operation name.
     pub fn from_name(name: &str) -> Option<Self> {
         [Self::Transfer, Self::Disburse, Self::Repay].into_iter().find(|operation| operation.name() == name)
     }
 }
 
-/// The amount of a repayment that asks for whatever is due.
+/// The sentinel amount for a repayment of whatever is currently due.
 pub const DUE: u128 = fen_book::loan::order::DUE.get();
 
-/// The ids under which the accounts of an item may be in the books.
+/// Legacy ids under which an item's accounts may exist in the ledger.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct LegacyIds {
-    /// Of the account that is debited.
+    /// Candidates for the debit account.
     pub(crate) debit: Vec<u128>,
-    /// Of the account that is credited.
+    /// Candidates for the credit account.
     pub(crate) credit: Vec<u128>,
 }
 
 /// One payment.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Item {
-    /// What its maker calls it, from end to end.
+    /// The end-to-end id assigned by the sender.
     pub end_to_end_id: String,
-    /// What its maker calls the instruction; mostly empty.
+    /// The instruction id assigned by the sender. Usually empty.
     pub instruction_id: String,
-    /// What it asks for.
+    /// The requested operation.
     pub operation: Operation,
-    /// The account that is debited; zero where none is named.
+    /// The debit account, or zero if unspecified.
     pub debit: u128,
-    /// The account that is credited; zero where none is named.
+    /// The credit account, or zero if unspecified.
     pub credit: u128,
-    /// The loan; zero where none is named.
+    /// The loan, or zero if unspecified.
     pub loan_id: u128,
     /// The product of a new loan.
     pub product_id: u128,
-    /// How much, in minor units, or [`DUE`].
+    /// The amount in minor units, or [`DUE`].
     pub amount: u128,
-    /// What it says it comes to, where that is no amount of its currency: control sums count it all the same.
+    /// The declared amount, if it is invalid for the currency. It still counts towards control sums.
     pub declared_amount: Sum,
-    /// Its currency's ISO 4217 number.
+    /// The ISO 4217 numeric code of the currency.
     pub ledger: u32,
-    /// The day on which it is to be done; `None` is at once.
+    /// The requested execution date. `None` means immediately.
     pub on: Option<Day>,
-    /// What a new loan states.
+    /// The terms specified for a new loan.
     pub terms: Option<Box<SpecifiedTerms>>,
-    /// Why it can't be carried out as it is written.
+    /// The validation error that prevents the item from being executed, if any.
     pub error: Option<Box<ItemError>>,
-    /// What its payer wrote.
+    /// Free text supplied by the payer.
     pub texts: Option<Box<Texts>>,
-    /// Ids under which an earlier release may have opened its accounts, until it is known which the books have.
+    /// Ids under which an earlier release may have opened the accounts. Kept until they are resolved against
+    /// the ledger.
     pub legacy_ids: Option<Box<LegacyIds>>,
-    /// Where an earlier item of the file has the same id, what names this one beside it.
+    /// The extra identifier that distinguishes this item from an earlier item in the file with the same id.
     pub disambiguator: Option<Box<str>>,
 }
 
 impl Item {
-    /// What it is known by within its file: the end-to-end id, else the instruction's, else nothing.
+    /// Returns the item's identifier within its file: the end-to-end id, otherwise the instruction id,
+    /// otherwise `None`.
     pub fn name(&self) -> Option<&str> {
         let has_end_to_end_id = !self.end_to_end_id.is_empty() && self.end_to_end_id != "NOTPROVIDED";
         if has_end_to_end_id {
@@ -182,22 +184,22 @@ impl Item {
         Some(self.instruction_id.as_str()).filter(|name| !name.is_empty())
     }
 
-    /// Whether it opens a loan that it does not name.
+    /// Returns whether the item opens a loan without specifying its id.
     pub(crate) fn opens_unnamed_loan(&self) -> bool {
         self.operation == Operation::Disburse && self.loan_id == 0
     }
 
-    /// How much it adds to what a file comes to: nothing where that is known only when it is done.
+    /// Returns the item's contribution to the file total, or zero if the amount is only known at execution.
     pub fn specified_amount(&self) -> u128 {
         if self.amount == DUE { 0 } else { self.amount }
     }
 
-    /// How much it adds to control sums; nothing where that can't be reckoned.
+    /// Returns the item's contribution to control sums, or zero if it cannot be calculated.
     pub fn control_sum(&self) -> Sum {
         if self.amount == 0 { self.declared_amount } else { Sum::of(self.specified_amount(), self.ledger).unwrap_or_default() }
     }
 
-    /// Takes an amount as it is written, in a currency.
+    /// Parses and sets the amount in the given currency.
     pub(crate) fn parse_amount(&mut self, text: &str, currency: &Result<Currency, ItemError>) {
         match currency.clone().and_then(|currency| crate::values::amount(text, currency)) {
             Ok(amount) => self.amount = amount,
@@ -208,7 +210,7 @@ impl Item {
         }
     }
 
-    /// The same as people write it.
+    /// Parses and sets an amount written in a human-readable notation.
     pub(crate) fn parse_localized_amount(
         &mut self,
         text: &str,
@@ -224,35 +226,36 @@ impl Item {
         }
     }
 
-    /// Notes a fault, if it has none yet: the first one found is told.
+    /// Records an error unless one is already recorded. Only the first error is reported.
     pub(crate) fn record_error(&mut self, error: ItemError) {
         self.error.get_or_insert_with(|| Box::new(error));
     }
 }
 
-/// The next thing that a file holds.
+/// One parsed element of a file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FileElement {
-    /// Comes once, first.
+    /// The header. Always first, exactly once.
     Header(Box<FileHeader>),
-    /// Begins a block; comes before any item.
+    /// The start of a block. Precedes any item.
     Block(Box<Block>),
-    /// An item of the block.
+    /// An item of the current block.
     Item(Item),
 }
 
-/// A file that is read from its beginning to its end.
+/// A file that is read sequentially.
 pub trait ItemSource {
-    /// The next piece; `None` at the end.
+    /// Returns the next element, or `None` at the end of the file.
     ///
     /// # Errors
-    /// Where the file breaks its format; nothing can be read after that.
+    /// Returns an error if the file is malformed. Nothing more can be read afterwards.
     fn next_element(&mut self) -> Result<Option<FileElement>, FileError>;
 
-    /// Its form; known once the head was read.
+    /// Returns the file's format, which is known once the header has been read.
     fn format(&self) -> Format;
 
-    /// Whether others need the processors too: then one thread reads what several could.
+    /// Sets whether the CPUs are shared with other work. If so, the file is parsed on one thread instead of
+    /// several.
     fn set_shared(&mut self, _is_shared: bool) {}
 }
 

@@ -1,8 +1,10 @@
-//! The outcomes of a file's items, each in a place of its own: 32 bytes at its position, of which the second is the number of their format.
+//! Stores the outcomes of a file's items as 32-byte records, indexed by item position. The second byte of a
+//! record is its format version.
 //!
-//! A record tells by its checksum that it is whole and stands where it belongs; what does not, or has another format, is an item without an
-//! outcome, which is sent again under its id and answers as the first time. So the spool may be lost or cut off at any
-//! place: the file makes it again. It is durable up to a position before the registry is told of that position.
+//! A record's checksum proves that it is intact and at the right position. A record that fails the check or
+//! has another format counts as an item without an outcome. That item is resent under the same id and gets
+//! the same result as the first time. The spool may therefore be lost or truncated anywhere, because it can
+//! be rebuilt from the file. It is synced up to a position before that position is recorded in the registry.
 
 use crate::outcome::{ItemStatus, Outcome};
 use crate::paced_write::PacedWriter;
@@ -13,13 +15,13 @@ use std::io;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
-/// The bytes of a record.
+/// Size of a record in bytes.
 pub const RECORD_BYTES: usize = 32;
 
-/// The number in each record; release 0.1.0 wrote it, too.
+/// The format version in each record. Release 0.1.0 wrote the same value.
 const FORMAT: u8 = 0;
 
-/// Records that are read at once.
+/// Number of records per read.
 const BLOCK_RECORDS: u64 = 4_096;
 
 const OPEN: u8 = 0;
@@ -31,24 +33,24 @@ const PARTLY: u8 = 5;
 const HELD: u8 = 6;
 const NOTHING_DUE: u8 = 7;
 
-/// See the module's words.
+/// The file of item outcomes. See the module documentation.
 #[derive(Debug)]
 pub struct Spool {
     file: File,
     writer: PacedWriter,
-    /// The block that was read last, and the position of its first record.
+    /// The most recently read block, and the position of its first record.
     block: Vec<u8>,
     first: u64,
-    /// Behind this position nothing was kept when reading began: a caller that reads in order while outcomes are being written
-    /// behind it need not ask the disk.
+    /// The end of the spool when reading started. A sequential reader needs no disk access beyond this
+    /// position, even while outcomes are being written behind it.
     end: u64,
 }
 
 impl Spool {
-    /// Opens the outcomes of a file, or begins with none.
+    /// Opens a file's spool, creating an empty one if necessary.
     ///
     /// # Errors
-    /// Where the file can't be made or opened.
+    /// Returns an error if the file cannot be created or opened.
     pub fn open(path: &Path) -> io::Result<Self> {
         let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
         let end = file.metadata()?.len().div_ceil(RECORD_BYTES as u64);
@@ -56,10 +58,10 @@ impl Spool {
         Ok(Self { file, writer, block: Vec::new(), first: 0, end })
     }
 
-    /// An item's outcome; reads in order are cheap.
+    /// Returns an item's outcome. Sequential reads are cheap.
     ///
     /// # Errors
-    /// Where the file can't be read.
+    /// Returns an error if the file cannot be read.
     pub fn get(&mut self, position: u64) -> io::Result<Outcome> {
         let offset_in_block = |first: u64| usize::try_from((position - first) * 32).unwrap_or(usize::MAX);
         let is_cached = position >= self.first && offset_in_block(self.first) + RECORD_BYTES <= self.block.len();
@@ -77,7 +79,8 @@ impl Spool {
                     size => filled += size,
                 }
             }
-            // What is not written yet may be by the time it is asked for: only whole blocks are kept.
+            // A missing record may have been written by the time it is requested, so only complete records
+            // are cached.
             self.block.truncate(filled - filled % RECORD_BYTES);
         }
         let start = offset_in_block(self.first);
@@ -85,10 +88,10 @@ impl Spool {
         Ok(record.and_then(|record| decode(record, position)).unwrap_or_default())
     }
 
-    /// Writes outcomes at rising positions. Until [`Self::sync`] they may be on their way.
+    /// Writes outcomes in ascending order of position. The writes may be in flight until [`Self::sync`].
     ///
     /// # Errors
-    /// Where the file can't be written.
+    /// Returns an error if the file cannot be written.
     pub fn put(&mut self, outcomes: &[(u64, Outcome)]) -> io::Result<()> {
         let mut rest = outcomes;
         let mut bytes = Vec::with_capacity(outcomes.len() * RECORD_BYTES);
@@ -109,18 +112,18 @@ impl Spool {
         Ok(())
     }
 
-    /// Makes all that was written durable.
+    /// Makes all writes durable.
     ///
     /// # Errors
-    /// Where the disk fails.
+    /// Returns an error if the disk fails.
     pub fn sync(&mut self) -> io::Result<()> {
         self.writer.finish()
     }
 
-    /// Begins to read again, with all that was written meanwhile.
+    /// Restarts reading, so that all outcomes written in the meantime become visible.
     ///
     /// # Errors
-    /// Where the file can't be looked at.
+    /// Returns an error if the file's metadata cannot be read.
     pub fn rewind(&mut self) -> io::Result<()> {
         self.block.clear();
         self.end = self.file.metadata()?.len().div_ceil(RECORD_BYTES as u64);
@@ -171,7 +174,7 @@ fn decode(record: &[u8], position: u64) -> Option<Outcome> {
     Some(Outcome { status, timestamp: Timestamp::new(u64::from_le_bytes(word(8))), moved })
 }
 
-/// Over the record but its own place, and where it stands.
+/// Computes the checksum over the position and the record, excluding the checksum field.
 fn checksum(record: &[u8; RECORD_BYTES], position: u64) -> u32 {
     let sum = crc32c::crc32c(&position.to_le_bytes());
     crc32c::crc32c_append(crc32c::crc32c_append(sum, &record[..4]), &record[8..])

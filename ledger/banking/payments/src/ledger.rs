@@ -1,6 +1,7 @@
-//! What a file's items are sent to: books that take full commands and answer them in order.
+//! The ledger interface that receives a file's items. It accepts full commands and responds to them in order.
 //!
-//! [`Connected`] are any bank's, by the one interface to them. Tests and the simulator have books of their own.
+//! [`ConnectedLedger`] adapts the common connection interface to any bank's ledger. Tests and the simulator
+//! have their own implementations.
 
 use crate::outcome::ItemStatus;
 use fen_book::batches::{BatchEntry, BatchOrder, BatchReply, Instructions, Which};
@@ -19,12 +20,12 @@ use std::collections::HashSet;
 use std::fmt;
 use std::ops::Deref;
 
-/// Why books could not be asked.
+/// An error from a request to the ledger.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LedgerError {
-    /// Who asks may not: asked again, it is refused again.
+    /// The caller is not authorised. A retry is rejected again.
     Rejected(String),
-    /// Anything else.
+    /// Any other error.
     Other(String),
 }
 
@@ -47,7 +48,7 @@ impl From<fen_connection::ConnectionError> for LedgerError {
     }
 }
 
-/// Events of one kind, at most as many as one command takes.
+/// Events of one kind, no more than fit in one command.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ItemCommands {
     /// Plain transfers.
@@ -56,140 +57,142 @@ pub enum ItemCommands {
     Orders(Vec<LoanOrder>),
 }
 
-/// The answers to [`ItemCommands`], in its order.
+/// The results of [`ItemCommands`], in the same order.
 pub type ItemOutcomes = Vec<Outcome<ItemStatus>>;
 
-/// How much of a file goes in one command.
+/// Limits on how many of a file's items are sent at a time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BatchLimits {
-    /// Transfers.
+    /// Transfers per command.
     pub transfers: usize,
-    /// Loan events.
+    /// Loan events per command.
     pub orders: usize,
-    /// Transfers that can be linked, all or none; nought where that can't be promised.
+    /// The maximum number of transfers that can be linked atomically. Zero if atomicity cannot be guaranteed.
     pub chain: usize,
-    /// Commands that are made or under way at once.
+    /// The maximum number of commands being prepared or in flight at once.
     pub in_flight: usize,
 }
 
-/// What was collected from a loan, and how it may be.
+/// The amounts collected on a loan, and its collection policy.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Collected {
-    /// How much each event moved, if it was taken.
+    /// The amount that each event moved, if it was accepted.
     pub amounts: Vec<Option<u128>>,
-    /// Whether the loan's product lets a collection take all it asks for or nothing.
+    /// Whether the loan's product requires a collection to take the full requested amount or nothing.
     pub is_in_full_only: bool,
 }
 
-/// A loan as far as a repayment asks for it.
+/// The details of a loan that a repayment needs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoanSummary {
     /// The borrower's account.
     pub account: u128,
-    /// Its state, by the name that people read.
+    /// The display name of the loan's state.
     pub state: String,
 }
 
-/// Answers that are on their way.
+/// A handle that waits for the results of a command in flight.
 pub type PendingOutcomes<'a> = Box<dyn FnOnce() -> Result<ItemOutcomes, LedgerError> + 'a>;
 
-/// Where items are carried out.
+/// The ledger that executes payment items.
 pub trait PaymentLedger {
-    /// The bank's day; none before the first loan or day-end.
+    /// Returns the business date, or `None` before the first loan or day-end.
     ///
     /// # Errors
-    /// Where the books can't be asked; so with all that follow.
+    /// Returns an error if the request to the ledger fails.
     fn business_date(&self) -> Result<Option<BusinessDate>, LedgerError>;
 
-    /// Asks the registry.
+    /// Sends a command to the file registry.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the request to the ledger fails.
     fn registry(&self, order: &BatchOrder) -> Result<BatchReply, LedgerError>;
 
-    /// The files of the registry, or those of them with this message id.
+    /// Returns the files in the registry, optionally only those with the given message id.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the request to the ledger fails.
     fn batches(&self, message_id: Option<&str>) -> Result<Vec<BatchEntry>, LedgerError>;
 
-    /// Standing instructions.
+    /// Returns standing instructions.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the request to the ledger fails.
     fn standing_instructions(&self, filter: Which) -> Result<Instructions, LedgerError>;
 
-    /// How much of a file goes in one command.
+    /// Returns the limits on how many items are sent at a time.
     fn batch_limits(&self) -> BatchLimits;
 
-    /// How many commands the books have had from anybody, for a file to step back while others pay. Always the same where
-    /// one goes after the other: between two, other callers have their turn.
+    /// Returns the number of commands that the ledger has received from all callers, so that a file can yield
+    /// to other payments. Constant if commands are sent sequentially, because other callers then get a turn
+    /// between any two.
     fn command_count(&self) -> u64 {
         0
     }
 
-    /// Opens accounts (those that are there stay as they are), then sends work, and does not wait for its answers.
+    /// Opens accounts, leaving existing ones unchanged, then sends `work` without waiting for its results.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the request to the ledger fails.
     fn send(&self, openings: Vec<Account>, work: ItemCommands) -> Result<PendingOutcomes<'_>, LedgerError>;
 
-    /// When each of some transfers and loan events was done, if it was.
+    /// Returns the timestamp of each given transfer or loan event, if it was executed.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the request to the ledger fails.
     fn executed_at(&self, ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError>;
 
-    /// Transfers by their ids; a loan event's first one bears the event's. Books that can't tell have none.
+    /// Looks up transfers by id. The first transfer of a loan event has the event's id. A ledger without this
+    /// lookup finds none.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the request to the ledger fails.
     fn transfers(&self, ids: &[u128]) -> Result<Vec<Option<Transfer>>, LedgerError> {
         Ok(vec![None; ids.len()])
     }
 
-    /// Accounts with what they can pay; nothing at all from books that can't tell.
+    /// Returns accounts with their available funds, or `None` if the ledger does not support this lookup.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the request to the ledger fails.
     fn positions(&self, _ids: &[u128]) -> Result<Option<Vec<Option<Position>>>, LedgerError> {
         Ok(None)
     }
 
-    /// The loans of some ids.
+    /// Looks up loans by id.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the request to the ledger fails.
     fn loans(&self, ids: &[u128]) -> Result<Vec<Option<LoanSummary>>, LedgerError> {
         Ok(vec![None; ids.len()])
     }
 
-    /// A product in force; nothing from books that can't tell.
+    /// Returns the current version of a product, or `None` if the ledger does not support this lookup.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the request to the ledger fails.
     fn product(&self, _id: u128) -> Result<Option<Product>, LedgerError> {
         Ok(None)
     }
 
-    /// What was collected from a loan under some event ids, and how it may be.
+    /// Returns the amounts collected on a loan under the given event ids, and its collection policy.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the request to the ledger fails.
     fn collected(&self, loan: u128, events: &[u128]) -> Result<Collected, LedgerError>;
 
-    /// What an account, or if it is zero the loan's own, can pay at this moment; `None` where there is no limit or no
-    /// account.
+    /// Returns the funds currently available in `account`, or in the loan's account if `account` is zero.
+    /// Returns `None` if the account has no limit or does not exist.
     ///
     /// # Errors
-    /// See above.
+    /// Returns an error if the request to the ledger fails.
     fn available(&self, account: u128, loan: u128) -> Result<Option<u128>, LedgerError>;
 }
 
-/// Which of some accounts the books have.
+/// Returns the given accounts that exist in the ledger.
 ///
 /// # Errors
-/// In words, where they can't be asked.
+/// Returns an error message if the request to the ledger fails.
 pub fn known_accounts<B: PaymentLedger + ?Sized>(
     ledger: &B,
     ids: &[AccountId],
@@ -203,8 +206,8 @@ pub fn known_accounts<B: PaymentLedger + ?Sized>(
     Ok(known)
 }
 
-/// A bank's books: a ledger in a directory, or a cluster whose commands go one after the other (`Network::in_order`), so that
-/// what a file says first is done first.
+/// A bank's ledger: either local in a directory, or a cluster that receives commands sequentially
+/// (`Network::in_order`), so that items execute in file order.
 pub struct ConnectedLedger<B>(pub B);
 
 impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger for ConnectedLedger<B> {
@@ -227,14 +230,16 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
 
     fn batch_limits(&self) -> BatchLimits {
         match self.0.shards() {
-            // Some hundred microseconds' work each.
+            // Each command takes a few hundred microseconds.
             None => BatchLimits { transfers: 512, orders: 64, chain: EVENTS_MAX, in_flight: 12 },
             Some(shards) => BatchLimits {
-                // A quarter of what a command may hold, for each shard, so that others get a turn between two.
+                // A quarter of the maximum command size per shard, so that other callers get a turn between
+                // commands.
                 transfers: (EVENTS_MAX / 4 * shards).min(EVENTS_MAX),
-                // Each waits for its replicas. Half of what one may hold costs the file little, and others half of their wait.
+                // Each command waits for its replicas. Half the maximum size barely slows the file and halves
+                // the wait of other callers.
                 orders: ORDERS_MAX / 2,
-                // A chain does not reach over shards.
+                // A chain cannot span shards.
                 chain: 0,
                 in_flight: 3,
             },
@@ -255,7 +260,8 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         })?;
         Ok(Box::new(move || {
             for opened in opened {
-                // Accounts that are there stay as they are; whatever else is wrong, the items themselves will hear.
+                // Existing accounts are left unchanged. Any other failure shows up in the results of the
+                // items.
                 opened.wait()?;
             }
             let reply = pending.wait()?;
@@ -268,7 +274,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
     }
 
     fn executed_at(&self, ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
-        // A loan event's first transfer bears its id.
+        // The first transfer of a loan event has the event's id.
         Ok(timestamps(&self.transfers(ids)?))
     }
 
@@ -289,7 +295,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
     fn product(&self, id: u128) -> Result<Option<Product>, LedgerError> {
         let line = serde_json::json!({"op": "lookup_products", "ids": [id.to_string()]}).to_string();
         let response: Option<serde_json::Value> = serde_json::from_str(&self.0.execute_line(&line)?).ok();
-        // A node of an earlier release does not know the question.
+        // Nodes of earlier releases do not support this query.
         Ok(response.and_then(|response| parse_product(response.get("results")?.get(0)?)))
     }
 
@@ -317,13 +323,13 @@ fn timestamps(found: &[Option<Transfer>]) -> Vec<Option<Timestamp>> {
     found.iter().map(|transfer| transfer.as_ref().map(|transfer| transfer.timestamp)).collect()
 }
 
-/// Outcomes as a file's items keep them.
+/// Converts outcomes to the form stored for a file's items.
 fn to_item_outcomes<S>(outcomes: Vec<Outcome<S>>, status: impl Fn(S) -> ItemStatus) -> ItemOutcomes {
     let to_item_outcomes = |outcome: Outcome<S>| Outcome { timestamp: outcome.timestamp, status: status(outcome.status) };
     outcomes.into_iter().map(to_item_outcomes).collect()
 }
 
-/// What an account can pay; `None` where nothing holds it back.
+/// Returns the account's available funds, or `None` if it has no limit.
 fn spendable(position: &Position) -> Option<u128> {
     let account = &position.account;
     if !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {

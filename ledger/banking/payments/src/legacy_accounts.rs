@@ -1,7 +1,8 @@
-//! Accounts that an earlier release opened for an IBAN under another id.
+//! Resolves accounts that an earlier release opened for an IBAN under a different id.
 //!
-//! An IBAN is one account, in every file and bank. Releases before 0.3 made its id of the rules' `namespace`, where these had one, and an
-//! import of its own. Where such an account is in the books and the IBAN's own is not, the money goes there, as before.
+//! An IBAN maps to the same account id in every file and bank. Releases before 0.3 derived the id from the
+//! rules' `namespace`, if set, and imports used their own derivation. If such a legacy account exists in the
+//! ledger and the IBAN's current id does not, payments use the legacy account, as before.
 
 use crate::item::{FileElement, Format, Item, ItemSource};
 use crate::reason::{FileError, Reason};
@@ -9,13 +10,14 @@ use fen_book::AccountId;
 use std::collections::{HashSet, VecDeque};
 use uuid::Uuid;
 
-/// Items that are looked up at once.
+/// The number of items looked up per batch.
 const LOOKUP_BATCH_SIZE: usize = 1_024;
 
-/// What an import named an account by; its ids are made of this text.
+/// The prefix that imports added to an account name when deriving its id.
 const IMPORT_PREFIX: &str = "account\u{1f}";
 
-/// The ids that earlier releases made of an IBAN under a namespace: as it was typed, without spaces, and in groups of four.
+/// Returns the ids that earlier releases derived from an IBAN under a namespace: as typed, without spaces,
+/// and in groups of four.
 pub(crate) fn legacy_ids(namespace: &Uuid, name: &str) -> Vec<u128> {
     let characters: Vec<char> = name.chars().filter(char::is_ascii_alphanumeric).collect();
     let groups: Vec<String> = characters.chunks(4).map(|group| group.iter().collect()).collect();
@@ -25,10 +27,10 @@ pub(crate) fn legacy_ids(namespace: &Uuid, name: &str) -> Vec<u128> {
     ids.collect()
 }
 
-/// Which of some accounts are in the books.
+/// A callback that returns which of the given accounts exist in the ledger.
 pub type KnownAccounts<'b> = dyn Fn(&[AccountId]) -> Result<HashSet<AccountId>, String> + 'b;
 
-/// A source whose items name the accounts that the books have.
+/// An item source that resolves account ids to accounts that exist in the ledger.
 pub struct ResolvingSource<'b, S> {
     source: S,
     known: &'b KnownAccounts<'b>,
@@ -36,12 +38,13 @@ pub struct ResolvingSource<'b, S> {
 }
 
 impl<'b, S: ItemSource> ResolvingSource<'b, S> {
-    /// Over another source.
+    /// Wraps another source.
     pub fn new(source: S, known: &'b KnownAccounts<'b>) -> Self {
         Self { source, known, lookahead: VecDeque::new() }
     }
 
-    /// Reads on from an item that may name an account by another id, and looks up what several do.
+    /// Reads ahead from an item that may refer to a legacy account id, and resolves the buffered items in one
+    /// lookup.
     fn look_up(&mut self, first: FileElement) -> Result<(), FileError> {
         self.lookahead.push_back(first);
         while self.lookahead.len() < LOOKUP_BATCH_SIZE

@@ -1,13 +1,14 @@
-//! Payment and loan files: read as streams, checked whole, then carried out item by item, each exactly once.
+//! Payment and loan files: streamed, validated in full, then executed item by item, each exactly once.
 //!
-//! A file's way: [`open`] finds its format; [`check`] reads it to its end and says whether it is taken at all; then it
-//! is entered in the registry of the books and [`run`] sends its items to them in full commands, and keeps their
-//! outcomes in a [`spool`]. [`report`] makes the bank's answers of file and spool.
+//! Processing steps: [`open`] detects the format. [`check`] reads the whole file and decides whether to
+//! accept it. The file is then recorded in the ledger's registry, and [`run`] sends its items to the ledger
+//! in full batches and stores their outcomes in a [`spool`]. [`report`] builds the bank's response files from
+//! the file and the spool.
 //!
-//! **Invariants.** An item's id follows from the file's initiator and message id and the item's own, so an item that is
-//! sent again answers `exists`: nothing is done twice, and a lost spool is made again by sending the file again. Memory
-//! grows neither with what stands in a file nor with how long it is.
-//! **Deliberately absent.** Parquet, exchange of currencies.
+//! **Invariants.** An item's id is derived from the file's initiator and message id and the item's own id, so
+//! a resent item returns `exists`. Nothing is executed twice, and a lost spool is rebuilt by resending the
+//! file. Memory use is independent of a file's content and length. **Deliberately not implemented.** Parquet,
+//! currency exchange.
 
 pub mod ledger;
 pub mod check;

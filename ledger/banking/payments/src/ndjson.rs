@@ -1,7 +1,8 @@
-//! NDJSON files: a JSON object in each line. The first may be the head (`{"message_id": ...}`), all others are items,
-//! with the fields of [`rows`].
+//! NDJSON files: one JSON object per line. The first line may be the header (`{"message_id": ...}`). All
+//! others are items with the fields listed in [`rows`].
 //!
-//! **Limits.** A line of 64 KiB, in UTF-8. A key that is not known, or stands twice in a line, refuses the file.
+//! **Limits.** Lines are UTF-8 and at most 64 KiB. A file with an unknown key, or a duplicate key in a line,
+//! is rejected.
 
 use crate::csv::encoding_error;
 use crate::values::AmountSeparators;
@@ -17,10 +18,10 @@ use serde_json::Value;
 use std::fmt;
 use std::io::{BufRead, BufReader, Read, Take};
 
-/// The longest line.
+/// Maximum line length.
 const LINE_BYTES_MAX: u64 = 64 << 10;
 
-/// A file's head, as it is written.
+/// The header line as it appears in the file.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct HeaderLine {
@@ -37,7 +38,7 @@ struct HeaderLine {
     all_or_nothing: bool,
 }
 
-/// A figure, which some programs write as a text, and others with a point: `3`, `"3"`, `3.0`.
+/// Deserializes a number that programs may write as an integer, a string or a decimal: `3`, `"3"`, `3.0`.
 fn figure<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
     match Value::deserialize(deserializer)? {
         Value::Null => Ok(None),
@@ -51,7 +52,7 @@ fn figure<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, 
     }
 }
 
-/// An item's fields, as they are written: a map would keep the last one of a name.
+/// An item's fields in file order. A map would silently keep only the last of duplicate keys.
 #[derive(Default)]
 struct ItemLine(Vec<(String, Value)>);
 
@@ -76,35 +77,35 @@ impl<'de> Visitor<'de> for ItemLine {
     }
 }
 
-/// What was read last.
+/// The element that was read last.
 enum LastLine {
     Start,
     Header,
     Block,
 }
 
-/// See the module's words.
+/// An NDJSON file reader. See the module documentation.
 pub struct NdjsonFile<'a, R> {
     reader: Take<BufReader<R>>,
     rules: &'a Rules,
-    /// What fields that are left out stand for.
+    /// Default values for omitted fields.
     defaults: FieldRow<'a>,
     line: Vec<u8>,
     line_number: u64,
-    /// The first line, where it is an item already.
+    /// The first line, if it is an item rather than the header.
     first_item: Option<Item>,
     last_read: LastLine,
 }
 
 impl<'a, R: Read> NdjsonFile<'a, R> {
-    /// Nothing is read yet.
+    /// Creates a reader without reading any input.
     pub fn open(file: R, rules: &'a Rules) -> Self {
         let reader = BufReader::with_capacity(256 << 10, file).take(LINE_BYTES_MAX);
         let defaults = rows::defaults(rules);
         Self { reader, rules, defaults, line: Vec::new(), line_number: 0, first_item: None, last_read: LastLine::Start }
     }
 
-    /// The next line that is not empty.
+    /// Reads the next non-empty line.
     fn next_line(&mut self) -> Result<bool, FileError> {
         loop {
             self.line.clear();
@@ -135,7 +136,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         format!("line {}", self.line_number)
     }
 
-    /// The line as JSON; a fault's place is the file's line and its column.
+    /// Parses the current line as JSON. Errors give the line in the file and the column.
     fn parse<'line, T: Deserialize<'line>>(&'line self) -> Result<T, FileError> {
         serde_json::from_slice(&self.line).map_err(|error| {
             let (message, column) = (error.to_string(), error.column());
@@ -179,7 +180,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         Ok(rows::item(&row, self.rules, AmountSeparators::default(), self.rules.csv.dates))
     }
 
-    /// The head, if the first line is one; else that line is the first item.
+    /// Reads the header. If the first line is not a header, it is treated as the first item.
     fn read_header(&mut self) -> Result<FileHeader, FileError> {
         if !self.next_line()? {
             return Ok(FileHeader::default());
@@ -218,13 +219,14 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
     }
 }
 
-/// Whether a decimal that a reader took for a binary one is the one that was written: up to 15 digits it is.
+/// Returns whether a decimal survives parsing as a binary float, which holds for up to 15 digits.
 fn is_exact(number: &str) -> bool {
     let digits = number.trim_start_matches(['0', '.']).bytes().filter(u8::is_ascii_digit).count();
     digits <= 15 && number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.')
 }
 
-/// A JSON number has no thousands signs: with a fourth decimal, nobody takes its point for one.
+/// JSON numbers have no thousands separators. Adding a fourth decimal keeps the point from being mistaken for
+/// one.
 fn pad_decimals(number: String) -> String {
     if number.split_once('.').is_some_and(|(_, fraction)| fraction.len() == 3) { number + "0" } else { number }
 }

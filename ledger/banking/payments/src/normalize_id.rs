@@ -1,10 +1,10 @@
-//! A party's id as it is whatever a spreadsheet has made of it: `0017`, `17.0` and `17` are one, and so are `1017` and `1,017.00`,
-//! `="001017"` and `1017`, `OCT-1` and `01-Oct`.
+//! Normalizes a sender's id to undo spreadsheet reformatting. `0017`, `17.0` and `17` are equivalent, as are
+//! `1017` and `1,017.00`, `="001017"` and `1017`, and `OCT-1` and `01-Oct`.
 
 use crate::csv::unquoted;
 use fen_tabular::{plain_number, tidy, strip_leading_zeros};
 
-/// The months in English, and what German, French and Spanish spreadsheets write otherwise.
+/// Month names in English, with the variants that German, French and Spanish spreadsheets use.
 const MONTHS: [&[&str]; 12] = [
     &["january", "januar", "janvier", "enero"],
     &["february", "februar", "fevrier", "febrero"],
@@ -20,22 +20,23 @@ const MONTHS: [&[&str]; 12] = [
     &["december", "dezember", "décembre", "diciembre"],
 ];
 
-/// What all spellings of an id share.
+/// Returns the canonical form shared by all spellings of an id.
 pub(crate) fn normalize_id(name: &str) -> String {
     let name = tidy(unquoted(name));
     if let Some(day) = day(&name) {
         return day;
     }
-    // With decimals behind thousands it is the number before them.
+    // If zero decimals follow a number with thousands separators, use the integer part.
     let integer_part = [".00", ".0", ",00"].iter().find_map(|decimals| name.strip_suffix(decimals)).unwrap_or(&name);
     let number = plain_number(&name).or_else(|| plain_number(integer_part));
     let digits = number.map_or(name.to_string(), |(digits, _)| digits.into_owned());
     strip_leading_zeros(&digits).unwrap_or(&digits).to_owned()
 }
 
-/// What a spreadsheet takes for a day, by its numbers in their order: it may write them in any other.
+/// Normalizes text that a spreadsheet would treat as a date to its sorted numbers, because the spreadsheet
+/// may reorder them.
 fn day(name: &str) -> Option<String> {
-    // No day is longer; most ids are passed by here.
+    // No date is longer than this. Most ids return here.
     if name.len() > 24 || !name.bytes().any(|byte| byte.is_ascii_digit()) {
         return None;
     }
@@ -72,7 +73,7 @@ fn day(name: &str) -> Option<String> {
     };
     let mut numbers: Vec<u16> =
         parts.iter().map(|part| month(part).or_else(|| number(part))).collect::<Option<_>>()?;
-    // Two numbers are a day only where one of them can be a month.
+    // Two numbers form a date only if one of them can be a month.
     let may_be_date = month_names == 1 || (month_names == 0 && numbers.iter().any(|number| *number <= 12));
     let is_short = |part: &String| part.len() == 4 || number(part).is_none_or(|number| number <= 31);
     if !may_be_date || (month_names == 0 && !parts.iter().all(is_short)) {

@@ -1,4 +1,4 @@
-//! Finds out what form a file has, by how it begins.
+//! Detects a file's format from its first bytes.
 
 use crate::csv::CsvFile;
 use crate::values::excerpt;
@@ -10,16 +10,16 @@ use crate::rules::Rules;
 use fen_tabular::{NotTextError, TextEncoding, TextReader};
 use std::io::{Cursor, Read};
 
-/// How much of a file tells its form.
+/// Number of bytes inspected to detect the format.
 const SNIFF_BYTES: u64 = 512;
 
-/// UTF-8 may begin with it; it is no part of the text.
+/// The optional UTF-8 byte order mark, which is not part of the text.
 const UTF8_BOM: &[u8] = b"\xef\xbb\xbf";
 
-/// A source over a file of any known form.
+/// Opens an item source for a file in any supported format.
 ///
 /// # Errors
-/// Where it begins like none of them.
+/// Returns an error if the start of the file matches no supported format.
 pub fn open<'a>(mut file: impl Read + 'a, rules: &'a Rules) -> Result<Box<dyn ItemSource + 'a>, FileError> {
     let mut start = Vec::new();
     let read_error = |error: std::io::Error| FileError::format("byte 0", error.to_string());
@@ -28,7 +28,7 @@ pub fn open<'a>(mut file: impl Read + 'a, rules: &'a Rules) -> Result<Box<dyn It
         return Err(FileError::format("byte 0", message.to_string()));
     }
     let mut text = String::new();
-    // Whatever its encoding is, the first letters of a file are ASCII.
+    // A file starts with ASCII characters, whatever its encoding.
     let _truncated = TextReader::new(&start[..], Some(TextEncoding::WINDOWS_1252)).read_to_string(&mut text);
     if let Some(error) = unsupported_format(&text) {
         return Err(error);
@@ -37,7 +37,7 @@ pub fn open<'a>(mut file: impl Read + 'a, rules: &'a Rules) -> Result<Box<dyn It
     if first == Some('<') {
         return open_xml(start, declared_encoding(&text)?, file, rules);
     }
-    // A comment, or what stands around a text in chats, before lines of JSON.
+    // Detects a comment, or a code fence copied from a chat, above the JSON lines.
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let preamble = lines.next().filter(|line| line.starts_with(['#', '/', '`']));
     if let Some(preamble) = preamble.filter(|_| lines.any(|line| line.starts_with('{'))) {
@@ -57,7 +57,7 @@ pub fn open<'a>(mut file: impl Read + 'a, rules: &'a Rules) -> Result<Box<dyn It
     })
 }
 
-/// Why a file is refused that is in a known form which is not read here.
+/// Returns the error for a file in a recognised but unsupported format.
 fn unsupported_format(text: &str) -> Option<FileError> {
     let text = text.trim_start().to_ascii_lowercase();
     let html_markers = ["<html", "<table", "<!doctype html", "urn:schemas-microsoft-com:office"];
@@ -82,7 +82,7 @@ fn unsupported_format(text: &str) -> Option<FileError> {
     )
 }
 
-/// What an XML declaration says of the encoding, if that is another one than UTF-8.
+/// Returns the encoding in the XML declaration, unless it is UTF-8.
 fn declared_encoding(text: &str) -> Result<Option<TextEncoding>, FileError> {
     let declaration = text.split_once("?>").map_or("", |(declaration, _)| declaration);
     let Some((_, rest)) = declaration.split_once("encoding") else { return Ok(None) };
@@ -94,7 +94,8 @@ fn declared_encoding(text: &str) -> Result<Option<TextEncoding>, FileError> {
     }
 }
 
-/// Messages are UTF-8, with or without its mark. Programs that write them otherwise say so, or write UTF-16.
+/// Opens an XML message. Messages are UTF-8, with or without a byte order mark. Programs that use another
+/// encoding either declare it or write UTF-16.
 fn open_xml<'a>(
     start: Vec<u8>,
     declared: Option<TextEncoding>,
@@ -110,7 +111,7 @@ fn open_xml<'a>(
     ParallelParser::open(start.chain(file), rules)
 }
 
-/// What a file says of itself and what form it has, as far as it can be read: for the answer to one that is refused.
+/// Reads a file's header and format name on a best-effort basis, for the response to a rejected file.
 pub fn header(file: impl Read, rules: &Rules) -> (FileHeader, &'static str) {
     let Ok(mut source) = open(file, rules) else { return (FileHeader::default(), "unknown") };
     let header = match source.next_element() {

@@ -1,50 +1,51 @@
-//! What an item came to: the books' own status, or why they were not asked; and what banks call that.
+//! Item outcomes: the ledger's status or the reason why the item was never sent, and the matching ISO 20022
+//! codes.
 
 use crate::reason::Reason;
 use fen_book::CreateTransferStatus as Transfer;
 use fen_book::Timestamp;
 use fen_book::loan::status::LoanStatus as Loan;
 
-/// What an item came to.
+/// The status of an item.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub enum ItemStatus {
-    /// Nothing yet: it was not looked at, or its day is to come.
+    /// No result yet: the item has not been processed, or its date is in the future.
     #[default]
     Open,
-    /// The book's answer to a transfer.
+    /// The book's status for a transfer.
     Transfer(Transfer),
-    /// The book's answer to a loan event; its number, which never changes.
+    /// The book's status for a loan event, as its stable numeric code.
     Loan(u16),
-    /// It was refused before the book was asked.
+    /// Rejected before it was sent to the book.
     Rejected(Reason),
-    /// The money is reserved; whether it is posted depends on all the other items.
+    /// The funds are reserved. Whether they are posted depends on all the other items.
     Held,
-    /// Not all was there; the rest is asked for again on later days.
+    /// Funds were insufficient. The remainder is retried on later days.
     Short,
-    /// Not all was there, and it is not asked for again.
+    /// Funds were insufficient, and the remainder is not retried.
     Partly,
-    /// Whatever was due was asked for, and nothing was.
+    /// The item requested the amount due, and nothing was due.
     NothingDue,
 }
 
-/// What banks call it.
+/// An ISO 20022 transaction status.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum IsoStatus {
-    /// PDNG: not done yet.
+    /// PDNG: not executed yet.
     Pending,
-    /// ACSC: done.
+    /// ACSC: executed.
     Settled,
-    /// ACWC: done, but not as much as was asked for.
+    /// ACWC: executed for less than the requested amount.
     Changed,
-    /// RJCT: not done.
+    /// RJCT: not executed.
     Rejected,
 }
 
 impl IsoStatus {
-    /// All, in their order.
+    /// All statuses, in order.
     pub const ALL: [Self; 4] = [Self::Pending, Self::Settled, Self::Changed, Self::Rejected];
 
-    /// The four letters.
+    /// Returns the four-letter code.
     pub const fn code(self) -> &'static str {
         match self {
             Self::Pending => "PDNG",
@@ -58,28 +59,28 @@ impl IsoStatus {
 /// An item's outcome.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Outcome {
-    /// What it came to.
+    /// The item's status.
     pub status: ItemStatus,
-    /// When.
+    /// The timestamp of the outcome.
     pub timestamp: Timestamp,
-    /// How much was moved, in minor units.
+    /// The amount transferred, in minor units.
     pub moved: u128,
 }
 
 impl Outcome {
-    /// Refused before the book was asked.
+    /// Creates the outcome of an item that was rejected before it was sent to the book.
     pub fn rejected(reason: Reason) -> Self {
         Self { status: ItemStatus::Rejected(reason), ..Self::default() }
     }
 
-    /// Whether nothing more will come of it.
+    /// Returns whether the outcome can no longer change.
     pub fn is_final(&self) -> bool {
         !matches!(self.status, ItemStatus::Open | ItemStatus::Held | ItemStatus::Short)
     }
 }
 
 impl ItemStatus {
-    /// What banks call it.
+    /// Returns the ISO 20022 status.
     pub fn iso_status(self) -> IsoStatus {
         match self {
             Self::Open | Self::Held | Self::Short => IsoStatus::Pending,
@@ -92,7 +93,7 @@ impl ItemStatus {
         }
     }
 
-    /// The book's own name for it, or ours.
+    /// Returns the book's name for the status, or this crate's if the book has none.
     pub fn name(self) -> &'static str {
         match self {
             Self::Open => "open",
@@ -106,7 +107,7 @@ impl ItemStatus {
         }
     }
 
-    /// Why it was not done, in the coding of banks; nothing where it was.
+    /// Returns the ISO 20022 reason code, or `None` if the item succeeded.
     pub fn reason(self) -> Option<Reason> {
         match self {
             Self::Open | Self::Held | Self::NothingDue => None,
@@ -118,7 +119,8 @@ impl ItemStatus {
     }
 }
 
-/// What banks call the refusal of a transfer. Whatever else a file's item can't bring about is told in words.
+/// ISO 20022 reasons for rejected transfers. Other statuses, which a file item cannot cause, are reported as
+/// narrative text.
 const TRANSFER_REASONS: [(Transfer, Reason); 17] = [
     (Transfer::DebitAccountIdMustNotBeZero, Reason::AccountIncorrect),
     (Transfer::DebitAccountIdMustNotBeIntMax, Reason::AccountIncorrect),
@@ -151,7 +153,7 @@ fn transfer_reason(status: Transfer) -> Option<Reason> {
     }))
 }
 
-/// What banks call the refusal of a loan event.
+/// ISO 20022 reasons for rejected loan events.
 const LOAN_REASONS: [(Loan, Reason); 38] = [
     (Loan::LinkedEventFailed, Reason::SettlementFailed),
     (Loan::ExistsWithDifferentFields, Reason::Duplicate),

@@ -1,5 +1,5 @@
-//! Files that go to disk while they are written, piece by piece. Made durable all at once, or in large portions, one would keep the
-//! disk from everybody's payments meanwhile.
+//! Writes files with incremental syncs, chunk by chunk. Syncing a whole file or large parts of it at once
+//! would block the disk for all payments.
 
 use fen_store::background::WRITE_CHUNK_BYTES;
 use std::cell::RefCell;
@@ -10,13 +10,13 @@ use std::rc::Rc;
 use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 
-/// So many pieces wait for the disk at most; a writer with more waits, too.
+/// Maximum number of queued chunks. Beyond that, the writer blocks.
 const QUEUED_MAX: usize = 16;
 
-/// Bytes, and where in the file they belong.
+/// A file offset and the bytes to write there.
 type WriteChunk = (u64, Vec<u8>);
 
-/// Writes to a file on a thread of its own, which makes every piece durable before it takes the next.
+/// Writes to a file on a background thread, which syncs each chunk before it takes the next.
 #[derive(Debug)]
 pub(crate) struct PacedWriter {
     file: File,
@@ -28,7 +28,8 @@ impl PacedWriter {
         Self { file, worker: None }
     }
 
-    /// Has bytes written. A fault is told by this call or a later one, at the latest by [`Self::finish`].
+    /// Queues bytes for writing. An error is returned by this call or a later one, at the latest by
+    /// [`Self::finish`].
     pub(crate) fn put(&mut self, mut offset: u64, bytes: &[u8]) -> io::Result<()> {
         for chunk in bytes.chunks(WRITE_CHUNK_BYTES) {
             if self.worker.is_none() {
@@ -46,7 +47,7 @@ impl PacedWriter {
         Ok(())
     }
 
-    /// Makes all that was written durable, by any thread.
+    /// Makes all writes durable, including those of other threads.
     pub(crate) fn finish(&mut self) -> io::Result<()> {
         let Some((sender, thread)) = self.worker.take() else { return self.file.sync_data() };
         drop(sender);
@@ -55,7 +56,7 @@ impl PacedWriter {
 }
 
 impl Drop for PacedWriter {
-    /// Nothing is written any more once nobody has it.
+    /// Waits for the background thread, so that nothing is written after the drop.
     fn drop(&mut self) {
         if let Some((sender, thread)) = self.worker.take() {
             drop(sender);
@@ -77,7 +78,7 @@ fn write_all(file: &File, chunks: &Receiver<WriteChunk>) -> io::Result<()> {
     file.sync_data()
 }
 
-/// A new file that is written from its beginning to its end; clones are the same one.
+/// A new file that is written sequentially. Clones share the same file.
 #[derive(Clone)]
 pub(crate) struct Stream(Rc<RefCell<(PacedWriter, u64)>>);
 
@@ -86,7 +87,7 @@ impl Stream {
         Self(Rc::new(RefCell::new((PacedWriter::new(file), 0))))
     }
 
-    /// Makes all of it durable.
+    /// Makes the whole file durable.
     pub(crate) fn finish(&self) -> io::Result<()> {
         self.0.borrow_mut().0.finish()
     }
@@ -119,7 +120,7 @@ mod tests {
         stream.write_all(&bytes[5..]).unwrap();
         stream.finish().unwrap();
         assert!(std::fs::read(&path).unwrap() == bytes);
-        // Opened to be read only.
+        // The file is opened read-only.
         let mut unwritable = PacedWriter::new(File::open(&path).unwrap());
         let result = unwritable.put(0, b"x").and_then(|()| unwritable.finish());
         assert!(result.is_err());

@@ -1,21 +1,22 @@
-//! Bounds what a parser may swallow before it gives something back: no tag, text or row is longer.
+//! Limits how much input a parser may consume before it yields a token, which bounds the length of any tag,
+//! text or row.
 
 use std::cell::Cell;
 use std::io::{self, Read};
 use std::rc::Rc;
 
-/// Bytes read since something last came out.
+/// Counts the bytes read since the parser last yielded a token.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct TokenBytes(Rc<Cell<usize>>);
 
 impl TokenBytes {
-    /// Something came out.
+    /// Resets the count after a token.
     pub(crate) fn reset(&self) {
         self.0.set(0);
     }
 }
 
-/// A reader that ends with an error where too much comes in one piece.
+/// A reader that fails when a single token exceeds the limit.
 #[derive(Debug)]
 pub(crate) struct TokenLimiter<R> {
     reader: R,
@@ -24,7 +25,7 @@ pub(crate) struct TokenLimiter<R> {
 }
 
 impl<R> TokenLimiter<R> {
-    /// Reads through to `reader`.
+    /// Wraps `reader`.
     pub(crate) fn new(reader: R, bytes_max: usize) -> (Self, TokenBytes) {
         let token_bytes = TokenBytes::default();
         (Self { reader, token_bytes: token_bytes.clone(), bytes_max }, token_bytes)

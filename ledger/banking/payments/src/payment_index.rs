@@ -1,8 +1,10 @@
-//! By what the payments of a file are known again, beside the file: a hash of party's id, payee and currency, with the amount, the place in
-//! the file and the day that is stated. A later file is held against these 24 bytes an item, not against the file.
+//! An index, stored next to a file, for recognising its payments later. Each entry holds a hash of the
+//! sender's id, payee and currency, plus the amount, the position in the file and the requested date. Later
+//! files are compared against these 24 bytes per item instead of the file itself.
 //!
-//! Hashes stand in sorted runs of [`RUN`], so that memory grows neither with this file nor with the next one. The index is a shortcut: where
-//! it is missing, as beside files of earlier releases, or does not hold, it is made again from the file.
+//! Hashes are stored in sorted runs of [`RUN_ITEMS`], so memory use is independent of the size of either
+//! file. The index is only a cache: if it is invalid or missing, as for files from earlier releases, it is
+//! rebuilt from the file.
 
 use crate::encrypted::{self, PaymentFilePart};
 use crate::format::{HEADER_BYTES, PAYMENTS};
@@ -14,34 +16,35 @@ use std::io::{self, Read, Write};
 use std::path::Path;
 use uuid::Uuid;
 
-/// The name of the index in a file's folder.
+/// File name of the index in a payment file's directory.
 pub(crate) const NAME: &str = "payments.index";
 
-/// Items of a run.
+/// Items per run.
 pub(crate) const RUN_ITEMS: usize = 1 << 18;
 
-/// Bytes of an item.
+/// Bytes per item.
 const ITEM_BYTES: usize = 24;
 
 const NAMESPACE: Uuid = Uuid::from_u128(0x51d2_6a0f_8f3e_5b7c_a1c4_0d9b_7e62_33f8);
 
-/// A payment as it is known again.
+/// A payment's index entry.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) struct IndexedPayment {
     pub(crate) hash: u64,
-    /// In minor units; the largest number stands for whatever is due.
+    /// The amount in minor units. The maximum value means the amount due.
     pub(crate) amount: u64,
-    /// Its place in the file, from zero.
+    /// Zero-based position in the file.
     pub(crate) position: u32,
-    /// The day that it states, if it states one.
+    /// The requested execution date, if any.
     pub(crate) on: Option<i32>,
-    /// Whether it has an id of its own; not told of what is read from an index.
+    /// Whether the item has its own id. Not available for entries read from an index.
     pub(crate) has_id: bool,
 }
 
 impl IndexedPayment {
-    /// A direct debit is known by whom it is collected from, a repayment by its loan, whatever account it comes from. What has no id of its
-    /// own is another payment if its amount is another.
+    /// Builds an item's entry. A direct debit is identified by its debtor, and a repayment by its loan
+    /// regardless of the paying account. Items without an id count as different payments if their amounts
+    /// differ.
     pub(crate) fn of(item: &Item, position: u64, format: Format) -> Self {
         let payee = match item.operation {
             Operation::Repay => (item.loan_id, 0),
@@ -80,7 +83,7 @@ impl IndexedPayment {
     }
 }
 
-/// A source that writes the index of what it reads on the way.
+/// An item source that writes the index as it reads.
 pub(crate) struct IndexingSource<S, W> {
     source: S,
     out: W,
@@ -94,7 +97,7 @@ impl<S: ItemSource, W: Write> IndexingSource<S, W> {
         Ok(Self { source, out, run: Vec::new(), position: 0 })
     }
 
-    /// Writes the last run; gives the source back.
+    /// Writes the last run and returns the source.
     pub(crate) fn finish(mut self) -> io::Result<S> {
         self.flush_run()?;
         Ok(self.source)
@@ -127,7 +130,7 @@ impl<S: ItemSource, W: Write> ItemSource for IndexingSource<S, W> {
     }
 }
 
-/// Reads the index of a file's folder, run by run; `None` where there is none that holds.
+/// Opens the index in a file's directory for reading run by run. Returns `None` if there is no valid index.
 pub(crate) fn runs(dir: &Path) -> Option<IndexRuns<impl Read + use<>>> {
     let mut reader = encrypted::read(&dir.join(NAME)).ok()?;
     let mut header = [0; HEADER_BYTES];
@@ -142,14 +145,14 @@ pub(crate) struct IndexRuns<R> {
     is_exhausted: bool,
 }
 
-/// Says of most hashes at once that they are none of some: each of these sets a bit.
+/// A bitmap with one bit set per hash in a set, which quickly rules out most other hashes.
 pub(crate) struct HashFilter {
     bits: Vec<u64>,
     shift: u32,
 }
 
 impl HashFilter {
-    /// Of these hashes.
+    /// Builds a filter from the given hashes.
     pub(crate) fn of(hashes: impl ExactSizeIterator<Item = u64>) -> Self {
         let bits = (hashes.len() * 64).next_power_of_two().max(1 << 12);
         let mut filter = Self { bits: vec![0; bits / 64], shift: 64 - bits.trailing_zeros() };
@@ -172,7 +175,7 @@ impl HashFilter {
 }
 
 impl<R: Read> IndexRuns<R> {
-    /// The payments of the next run whose hashes `wanted` may have, sorted; `None` at the end.
+    /// Returns the sorted payments of the next run whose hashes may be in `filter`, or `None` at the end.
     pub(crate) fn next(&mut self, filter: &HashFilter) -> io::Result<Option<Vec<IndexedPayment>>> {
         if self.is_exhausted {
             return Ok(None);
@@ -187,7 +190,7 @@ impl<R: Read> IndexRuns<R> {
     }
 }
 
-/// Makes the index of a file that has none.
+/// Builds the index of a file that has none.
 pub(crate) fn build(dir: &Path, source: impl ItemSource) -> Result<(), FileError> {
     let write_error = |error: io::Error| FileError::of(Reason::Narrative, "", error.to_string());
     let temp_path = dir.join(format!("{NAME}.draft"));

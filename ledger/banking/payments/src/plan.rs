@@ -1,4 +1,4 @@
-//! What an item asks of the books.
+//! Translates items into ledger events.
 
 use crate::ids::FileIds;
 use crate::item::{Operation, Item};
@@ -10,26 +10,26 @@ use fen_book::{
 };
 use fen_terms::Day;
 
-/// What the id of a reservation follows from, beside its item's.
+/// The label from which, together with the item's id, a hold's id is derived.
 const HOLD: &str = "hold";
 
-/// What the id of a loan that its item does not name follows from, beside its item's.
+/// The label from which, together with the item's id, the id of an unnamed loan is derived.
 pub(crate) const LOAN: &str = "loan";
 
-/// What holds for every item of a file on one day.
+/// Context shared by all items of a file on one day.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Planner<'a> {
     pub(crate) rules: &'a Rules,
     pub(crate) ids: FileIds,
-    /// The day on which this is done.
+    /// The execution date.
     pub(crate) today: Day,
-    /// Whether the books know their day; before the first loan they don't.
+    /// Whether the ledger has a business date. It has none before the first loan.
     pub(crate) has_business_date: bool,
     pub(crate) open_flags: AccountFlags,
 }
 
 impl Planner<'_> {
-    /// A plain transfer.
+    /// Builds a plain transfer.
     pub(crate) fn transfer(&self, item: &Item, id: u128) -> Transfer {
         Transfer {
             id: TransferId::new(id),
@@ -43,12 +43,12 @@ impl Planner<'_> {
         }
     }
 
-    /// Reserves what a transfer is to move.
+    /// Builds a pending transfer that reserves the amount.
     pub(crate) fn hold(&self, item: &Item, id: u128) -> Transfer {
         Transfer { flags: TransferFlags::PENDING, ..self.transfer(item, FileIds::derived(id, HOLD)) }
     }
 
-    /// Posts what was reserved, under the item's own id.
+    /// Posts the pending transfer under the item's own id.
     pub(crate) fn post(&self, item: &Item, id: u128) -> Transfer {
         Transfer {
             id: TransferId::new(id),
@@ -60,7 +60,7 @@ impl Planner<'_> {
         }
     }
 
-    /// Lets go what was reserved.
+    /// Voids the pending transfer.
     pub(crate) fn void(id: u128) -> Transfer {
         Transfer {
             id: TransferId::new(FileIds::derived(id, "void")),
@@ -70,7 +70,7 @@ impl Planner<'_> {
         }
     }
 
-    /// A disbursement, or a repayment of so much.
+    /// Builds a disbursement or a repayment of `amount`.
     pub(crate) fn loan_command(&self, item: &Item, id: u128, amount: u128) -> LoanOrder {
         LoanOrder {
             id,
@@ -94,7 +94,7 @@ impl Planner<'_> {
         }
     }
 
-    /// The account that the money comes to, if it is to be opened.
+    /// Returns the credit account to open, if one should be opened.
     pub(crate) fn account_to_open(&self, item: &Item) -> Option<Account> {
         let rule = self.rules.open.as_ref()?;
         (item.operation != Operation::Repay && item.credit != 0).then(|| Account {
@@ -106,7 +106,7 @@ impl Planner<'_> {
         })
     }
 
-    /// Zero stands for the bank's day, whatever it is when the order comes.
+    /// Returns the effective date. Zero means the business date at the time the command arrives.
     fn effective_on(&self, item: &Item) -> BusinessDate {
         let requested = item.on.filter(|on| *on < self.today && self.rules.dates.past == PastDates::AsStated);
         match requested {

@@ -1,9 +1,10 @@
-//! What the books would refuse of a file if it were submitted now: accounts and loans that are unknown or closed, currencies that
-//! are not the account's, money that is not there, and new loans on terms that their product does not allow.
+//! Predicts which items the ledger would reject if a file were submitted now: unknown or closed accounts and
+//! loans, currency mismatches, insufficient funds, and new loans on terms that their product does not allow.
 //!
-//! Items are looked up in portions and played through in the file's order, so that what an earlier item brings a later one can
-//! spend. **Limits.** It is a forecast: others pay meanwhile, products have limits over all their loans, and what an item for a later day
-//! finds in its account is not known today. Beyond `ACCOUNTS_MAX` accounts, what the file did to earlier ones is forgotten.
+//! Items are looked up in batches and simulated in file order, so a later item can spend what an earlier one
+//! credits. **Limits.** This is only a forecast: other payments happen concurrently, products have limits
+//! across all their loans, and the balance available to a future-dated item is not yet known. Beyond
+//! `ACCOUNTS_MAX` accounts, the file's effect on earlier accounts is discarded.
 
 use crate::ledger::{LoanSummary, PaymentLedger};
 use crate::check::LISTED_ERRORS_MAX;
@@ -22,25 +23,25 @@ use fen_terms::Day;
 use std::collections::hash_map::Entry;
 use std::collections::{HashMap, HashSet};
 
-/// Items that are looked up at once.
+/// Items per lookup batch.
 const BATCH_ITEMS: usize = 1_024;
 
-/// Accounts that are kept in mind.
+/// Maximum number of cached accounts.
 const ACCOUNTS_MAX: usize = 1 << 16;
 
-/// What the books would refuse.
+/// The predicted rejections.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Rejections {
-    /// How many items.
+    /// Number of rejected items.
     pub count: u64,
-    /// Some of them, with their places from one and their ids.
+    /// A sample of them, with their 1-based positions and ids.
     pub examples: Vec<(u64, String, ItemError)>,
 }
 
-/// Looks up what the items of a file ask for. Items that are refused as they are written are passed over.
+/// Checks a file's items against the ledger. Items that already failed validation are skipped.
 ///
 /// # Errors
-/// See [`RunFault`].
+/// See [`RunError`].
 pub fn preview(
     books: &dyn PaymentLedger,
     rules: &Rules,
@@ -84,12 +85,12 @@ pub fn preview(
     }
 }
 
-/// An account as the file has left it so far.
+/// An account's simulated state after the items so far.
 #[derive(Clone, Copy)]
 struct PreviewAccount {
     ledger: u32,
     flags: AccountFlags,
-    /// What it can pay, and what it can take; `None` where nothing holds it back.
+    /// The maximum that can be debited and credited. `None` means unlimited.
     debit_capacity: Option<u128>,
     credit_capacity: Option<u128>,
 }
@@ -113,20 +114,21 @@ impl PreviewAccount {
 }
 
 struct Preview {
-    /// Whether accounts that money comes to are opened.
+    /// Whether missing credit accounts are opened automatically.
     opens_accounts: bool,
     today: Day,
-    /// Accounts that were looked up; `None` where there is none.
+    /// Accounts looked up so far. `None` if the account does not exist.
     accounts: HashMap<u128, Option<PreviewAccount>>,
     loans: HashMap<u128, Option<LoanSummary>>,
-    /// Products of new loans; `None` where the books can't tell.
+    /// Products of new loans. `None` if the ledger cannot provide the product.
     products: HashMap<u128, Option<Product>>,
-    /// Loans that the file itself pays out.
+    /// Loans disbursed by the file itself.
     disbursed: HashSet<u128>,
 }
 
 impl Preview {
-    /// Asks the books for what some items name; says whether they can tell.
+    /// Fetches the accounts, loans and products that the items refer to. Returns whether the ledger supports
+    /// the lookup.
     fn look_up(&mut self, books: &dyn PaymentLedger, items: &[(u64, Item)]) -> Result<bool, RunError> {
         self.loans.clear();
         let needs_existing_loan = |item: &Item| item.operation == Operation::Repay || is_further_draw(item);
@@ -154,7 +156,7 @@ impl Preview {
         Ok(true)
     }
 
-    /// Does what an item asks for on paper, or says why the books would not.
+    /// Simulates an item, or returns the reason why the ledger would reject it.
     fn simulate(&mut self, item: &Item) -> Result<(), ItemError> {
         let amount = if item.amount == DUE { 0 } else { item.amount };
         match item.operation {
@@ -199,7 +201,7 @@ impl Preview {
         Ok(())
     }
 
-    /// Whether there is what a loan is paid out of: its product, or for a further draw the loan.
+    /// Checks that the source of a disbursement exists: the product, or the loan for a further draw.
     fn check_product_exists(&self, item: &Item) -> Result<(), ItemError> {
         let exists = if is_further_draw(item) {
             matches!(self.loans.get(&item.loan_id), Some(Some(_))) || self.disbursed.contains(&item.loan_id)
@@ -217,7 +219,7 @@ impl Preview {
         Err(ItemError::new(Reason::Forbidden, message))
     }
 
-    /// Whether a new loan's terms are such as its product allows.
+    /// Checks that the product allows a new loan's terms.
     fn check_terms(&self, item: &Item) -> Result<(), ItemError> {
         let is_new = product(item) != 0 && !self.disbursed.contains(&item.loan_id);
         let Some(Some(product)) = self.products.get(&item.product_id).filter(|_| is_new) else {
@@ -243,7 +245,7 @@ impl Preview {
         Err(ItemError::new(reason, message))
     }
 
-    /// Whether an account can pay so much.
+    /// Checks that an account has sufficient funds.
     fn check_debit(&self, item: &Item, id: u128, amount: u128) -> Result<(), ItemError> {
         let account = self.account(item, id, false)?;
         let is_today = item.on.is_none_or(|on| on <= self.today);
@@ -259,7 +261,7 @@ impl Preview {
         Err(ItemError::new(Reason::FundsInsufficient, message))
     }
 
-    /// Whether the payee can take it.
+    /// Checks that the payee's account can be credited.
     fn check_credit(&self, item: &Item, amount: u128) -> Result<(), ItemError> {
         let account = self.account(item, item.credit, self.opens_accounts)?;
         let headroom = account.and_then(|account| account.credit_capacity).filter(|headroom| *headroom < amount);
@@ -270,7 +272,7 @@ impl Preview {
         Err(ItemError::new(Reason::LimitExceeded, message))
     }
 
-    /// An account that takes part; nothing where it is opened by the file.
+    /// Validates and returns one of the item's accounts. Returns `None` if the file opens it.
     fn account(&self, item: &Item, id: u128, may_open: bool) -> Result<Option<PreviewAccount>, ItemError> {
         let reject =
             |reason, message: &str| Err(ItemError::new(reason, format!("account {} {message}", format_id(id))));
@@ -296,7 +298,7 @@ impl Preview {
         }
         let mut change = |id: u128, is_credit: bool| {
             let Some(account) = self.accounts.get_mut(&id) else { return };
-            // What the file opens is there from now on, without a limit that is known.
+            // An account opened by the file exists from now on, with no known limit.
             let state = account.get_or_insert(PreviewAccount {
                 ledger: item.ledger,
                 flags: AccountFlags::NONE,
@@ -320,12 +322,13 @@ impl Preview {
     }
 }
 
-/// Whether an item draws on a loan that there should be already.
+/// Returns whether an item draws on a loan that should already exist.
 fn is_further_draw(item: &Item) -> bool {
     item.operation == Operation::Disburse && item.product_id == 0 && item.loan_id != 0
 }
 
-/// The control account that a loan's product has once it is in force; nothing where the item pays out no new loan.
+/// Returns the id of the control account that a product has once it is registered, or zero if the item does
+/// not disburse a new loan.
 fn product(item: &Item) -> u128 {
     let is_new = item.operation == Operation::Disburse && item.product_id != 0;
     if is_new { control_account(item.product_id, Role::Principal).get() } else { 0 }

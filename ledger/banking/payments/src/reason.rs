@@ -1,10 +1,11 @@
-//! Why a file or an item is turned away: codes of ISO 20022's external status reasons, with words and what to do.
+//! Rejection reasons for files and items: ISO 20022 external status reason codes, with a message and a
+//! remedy.
 
 use fen_terms::named;
 use std::fmt;
 
 named! {
-    /// A reason, in the coding that banks answer each other with: its name is the four letters of the external code list.
+    /// An interbank status reason. Its name is the four-character code from the external code list.
     Reason: u16, words {
         /// AC01
         AccountIncorrect = 1, "AC01", "the account is unknown or no account";
@@ -52,49 +53,49 @@ named! {
         Narrative = 22, "NARR", "as told";
         /// ED05
         SettlementFailed = 23, "ED05", "another item of a file that is taken as a whole was refused";
-        /// The list has no code for loans: an invalid structured creditor reference
+        /// The code list has nothing for loans, so this uses "invalid structured creditor reference".
         LoanUnknown = 24, "RR09", "the loan is unknown";
     }
 }
 
 impl Reason {
-    /// The four letters of the external code list.
+    /// Returns the four-character code from the external code list.
     pub const fn code(self) -> &'static str {
         self.name()
     }
 }
 
-/// Why a whole file is turned away.
+/// The reason why a whole file is rejected.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FileError {
-    /// The code.
+    /// The reason code.
     pub reason: Reason,
-    /// Where: a line, an element, a byte.
+    /// The location: a line, an element or a byte offset.
     pub location: String,
-    /// What is wrong there.
+    /// Description of the problem.
     pub message: String,
-    /// What to do about it.
+    /// Suggested remedy.
     pub help: Option<String>,
 }
 
 impl FileError {
-    /// The file is not of its format.
+    /// Creates an error for a malformed file.
     pub fn format(location: impl Into<String>, message: impl Into<String>) -> Self {
         Self { reason: Reason::FormatInvalid, location: location.into(), message: message.into(), help: None }
     }
 
-    /// Another reason.
+    /// Creates an error with the given reason.
     pub fn of(reason: Reason, location: impl Into<String>, message: impl Into<String>) -> Self {
         Self { reason, location: location.into(), message: message.into(), help: None }
     }
 
-    /// Adds what to do about it.
+    /// Adds a suggested remedy.
     #[must_use]
     pub fn help(self, help: impl Into<String>) -> Self {
         Self { help: Some(help.into()), ..self }
     }
 
-    /// The earlier name of [`FileFault::help`].
+    /// The former name of [`FileError::help`].
     #[doc(hidden)]
     #[must_use]
     pub fn mend(self, help: impl Into<String>) -> Self {
@@ -113,17 +114,17 @@ impl fmt::Display for FileError {
 
 impl std::error::Error for FileError {}
 
-/// Why one item can't be carried out, found before anybody is asked.
+/// The reason why an item cannot be executed, found before it is sent to the ledger.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ItemError {
-    /// The code.
+    /// The reason code.
     pub reason: Reason,
-    /// What is wrong.
+    /// Description of the problem.
     pub message: String,
 }
 
 impl ItemError {
-    /// A fault.
+    /// Creates an item error.
     pub fn new(reason: Reason, message: impl Into<String>) -> Self {
         Self { reason, message: message.into() }
     }

@@ -1,20 +1,22 @@
-//! Payments that a file asks for once more: the same party, item id and payee as in an earlier file, under another message id. A
-//! corrected file is full of them, and would pay them twice.
+//! Detects duplicate payments: items with the same party, item id and payee as in an earlier file with a
+//! different message id. A corrected file contains many of them and would pay them twice.
 //!
-//! | the amount is | the days are | it is a repeat |
+//! | amount | dates | duplicate? |
 //! |---|---|---|
-//! | the same | the same, or one of both states none and they lie less than [`SAME_DAYS`] apart | yes |
-//! | another | the same | yes: what was paid is told, for a person to pay the difference |
-//! | either | less than [`SAME_LIST_DAYS`] apart | if most of the file is in the earlier one with the same amounts: the list was made again on another day |
+//! | equal | equal, or one payment has no date and they are less than [`DUPLICATE_WINDOW_DAYS`] apart | yes |
+//! | different | equal | yes: the amount already paid is reported, so that an operator can pay the difference |
+//! | either | less than [`SAME_LIST_WINDOW_DAYS`] apart | only if most of the file matches the earlier one with equal amounts: the list was regenerated on another day |
 //!
-//! A payment that states no day is for the day on which its file comes.
+//! A payment without a date is dated on the day its file is received.
 //!
-//! Earlier files that lie in the same folder are compared by their index ([`crate::payment_index`]) and by what became of each payment. Of
-//! one that lies elsewhere, the books are asked for the ids that the items would have under its message id.
+//! Earlier files in the same directory are compared using their index ([`crate::payment_index`]) and the
+//! outcome of each payment. For a remote file (one not stored in this directory), the ledger is queried for
+//! the ids that the items would have under that file's message id.
 //!
-//! **Limits.** A file that has ended before the first day of the new one, and [`SAME_DAYS`] more, holds nothing for its days and is not read.
-//! Memory is that of `WINDOW` items, and 48 bytes for each that comes again. Of files that lie elsewhere the last `ELSEWHERE_MAX` are asked
-//! for. Of payments with one id, payee and amount the first `DAYS_MAX` that are free are held against an earlier one.
+//! **Limits.** A file that ended at least [`DUPLICATE_WINDOW_DAYS`] before the new file's first date cannot
+//! overlap it and is not read. Memory use is `WINDOW` items plus 48 bytes per duplicate. Only the latest
+//! `REMOTE_FILES_MAX` remote files are queried. Among payments with the same id, payee and amount, only the
+//! first `DATE_CANDIDATES_MAX` unmatched ones are compared with an earlier payment.
 
 use crate::ledger::PaymentLedger;
 use crate::check::LISTED_ERRORS_MAX;
@@ -31,39 +33,41 @@ use fen_book::batches::{BatchEntry, BatchFile};
 use fen_tabular::folded;
 use std::collections::BTreeSet;
 
-/// Files that lie elsewhere and are asked for in the books.
+/// Maximum number of remote files that are checked by querying the ledger.
 const REMOTE_FILES_MAX: usize = 64;
 
-/// Ids that the books are asked for at once.
+/// Number of ids per ledger query.
 const LOOKUP_BATCH_SIZE: usize = 4_096;
 
-/// Two payments alike, of which one states no day, are one if fewer days lie between them.
+/// Two otherwise identical payments, one of which has no date, are duplicates if they are fewer than this
+/// many days apart.
 pub const DUPLICATE_WINDOW_DAYS: i32 = 28;
 
-/// A list that is made again has another day, and less than so many lie between; wages of a week have more.
+/// A regenerated list is dated fewer than this many days from the original. Weekly wages fall outside this
+/// window.
 pub const SAME_LIST_WINDOW_DAYS: i32 = 7;
 
-/// An item that an earlier file paid, or is about to pay.
+/// An item that an earlier file has paid or is about to pay.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Duplicate {
-    /// Its place in the new file, from one.
+    /// The 1-based position in the new file.
     pub position: u64,
-    /// Its id.
+    /// The item id.
     pub id: String,
-    /// Its amount, in minor units.
+    /// The amount, in minor units.
     pub amount: u128,
     /// The currency's ISO 4217 number.
     pub ledger: u32,
     /// The earlier file's message id.
     pub earlier_message_id: String,
-    /// Whether that one has paid it; else it will.
+    /// Whether the earlier file has already paid it. If not, it will.
     pub is_paid: bool,
-    /// What that one paid or will pay; another amount where this one was corrected.
+    /// The amount that the earlier file paid or will pay. It differs from `amount` if the item was corrected.
     pub earlier_amount: u128,
 }
 
 impl Duplicate {
-    /// Whether the earlier file has it with another amount.
+    /// Returns whether the earlier file has a different amount for the item.
     pub fn is_changed(&self) -> bool {
         self.earlier_amount != self.amount
     }
@@ -72,63 +76,63 @@ impl Duplicate {
 /// An item that no earlier file has paid.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NewPayment {
-    /// Its place in the file, from one.
+    /// The 1-based position in the file.
     pub position: u64,
-    /// Its id.
+    /// The item id.
     pub id: String,
-    /// Its amount, in minor units.
+    /// The amount, in minor units.
     pub amount: u128,
     /// The currency's ISO 4217 number.
     pub ledger: u32,
 }
 
-/// What a file asks for once more, and what beside it.
+/// The duplicate items and the new items of a file.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Duplicates {
-    /// How many items.
+    /// Number of duplicates.
     pub count: u64,
-    /// How many of these have another amount than in the earlier file.
+    /// Number of duplicates whose amount differs from the earlier file's.
     pub changed: u64,
-    /// Some of them.
+    /// A sample of the duplicates.
     pub samples: Vec<Duplicate>,
-    /// The places of all of them in the file, from zero and rising.
+    /// The 0-based positions of all duplicates in the file, in ascending order.
     pub positions: Vec<u64>,
-    /// How many items are new; told only where others are not.
+    /// Number of new items. Reported only if there are duplicates.
     pub new_count: u64,
-    /// Some of them.
+    /// A sample of the new items.
     pub new_samples: Vec<NewPayment>,
 }
 
 /// An item of the new file that was found in an earlier one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct DuplicateMatch {
-    /// Its place, from zero.
+    /// The 0-based position in the new file.
     position: u64,
     is_changed: bool,
-    /// The earlier file.
+    /// The index of the earlier file.
     file: u32,
-    /// Whether that has paid it.
+    /// Whether the earlier file has already paid it.
     is_paid: bool,
     earlier_amount: u128,
     has_explicit_id: bool,
 }
 
-/// How sure it is that two payments are one.
+/// The confidence that two payments are the same.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum MatchConfidence {
     Certain,
-    /// If their files are one list.
+    /// The payments are the same only if their files are the same list.
     IfSameList,
 }
 
-/// What one earlier file has of the new one.
+/// The overlap between one earlier file and the new file.
 #[derive(Clone, Default, Debug)]
 struct FileOverlap {
-    /// Items with the same amounts.
+    /// Number of matching items with equal amounts.
     equal_amount_count: u64,
-    /// Whether one of them has an id of its own.
+    /// Whether any matching item has an explicit id.
     has_explicit_id: bool,
-    /// What is a repeat if the files are one list.
+    /// Items that are duplicates only if the files are the same list.
     likely: Vec<DuplicateMatch>,
 }
 
@@ -139,16 +143,18 @@ impl FileOverlap {
         if confidence == MatchConfidence::Certain { certain.push(duplicate) } else { self.likely.push(duplicate) }
     }
 
-    /// Whether most of a file of so many items is in the earlier one. A single payment without an id is no list: some are made daily.
+    /// Returns whether most of a file's `items` items are in the earlier file. A single payment without an id
+    /// does not count as a list, because some are made daily.
     fn is_same_list(&self, items: u64) -> bool {
         self.equal_amount_count * 2 > items && (self.has_explicit_id || self.equal_amount_count > 1)
     }
 }
 
-/// Looks for items of a file in earlier ones. `open` reads the new file from its beginning.
+/// Searches earlier files for the items of a new file. `open` must return a reader at the start of the new
+/// file.
 ///
 /// # Errors
-/// See [`RunFault`].
+/// See [`RunError`].
 pub fn find<'a>(
     ledger: &dyn PaymentLedger,
     file_dir: &FileStore,
@@ -178,7 +184,7 @@ pub fn find<'a>(
         }
     }
     merge_matches(&mut found, &mut overlaps, count);
-    // The latest of them.
+    // Keep only the latest ones.
     let remote_files: Vec<u32> = remote_files.into_iter().rev().take(REMOTE_FILES_MAX).collect();
     if !remote_files.is_empty() {
         let (files, items) = ((&*files, &*remote_files), Items::new(open()?));
@@ -192,7 +198,8 @@ pub fn find<'a>(
     build_report(Items::new(open()?), &found, &files)
 }
 
-/// Adds what is a repeat as its file is the same list as an earlier one; leaves one find for each item, in their order.
+/// Adds the likely duplicates from each earlier file that is the same list as the new file, then sorts by
+/// position and keeps one match per item.
 fn merge_matches(found: &mut Vec<DuplicateMatch>, overlaps: &mut [FileOverlap], items: u64) {
     for overlap in overlaps.iter_mut().filter(|overlap| overlap.is_same_list(items)) {
         found.append(&mut overlap.likely);
@@ -201,7 +208,7 @@ fn merge_matches(found: &mut Vec<DuplicateMatch>, overlaps: &mut [FileOverlap], 
     found.dedup_by_key(|duplicate| duplicate.position);
 }
 
-/// Asks the books for items that were not found here, in files that lie elsewhere.
+/// Queries the ledger for the items not matched locally, under the ids they would have in remote files.
 fn find_in_remote_files(
     ledger: &dyn PaymentLedger,
     (files, remote_files): (&[BatchEntry], &[u32]),
@@ -233,7 +240,7 @@ fn find_in_remote_files(
     }
 }
 
-/// Names what was found, and what is new beside it.
+/// Builds the report of duplicate and new items.
 fn build_report(mut items: Items<'_>, found: &[DuplicateMatch], files: &[BatchEntry]) -> Result<Duplicates, RunError> {
     let positions: Vec<u64> = found.iter().map(|duplicate| duplicate.position).collect();
     let changed = found.iter().filter(|duplicate| duplicate.is_changed).count() as u64;
@@ -262,14 +269,15 @@ fn build_report(mut items: Items<'_>, found: &[DuplicateMatch], files: &[BatchEn
     Ok(duplicates)
 }
 
-/// Other files of the same party that paid something or will, on the new file's days, in the order in which they came.
+/// Returns the same party's other files that have paid or will pay something in the new file's date range, in
+/// order of submission.
 fn earlier_files(ledger: &dyn PaymentLedger, inspected: &FileInspection) -> Result<Vec<BatchEntry>, RunError> {
     let file = &inspected.file;
     let first_item_date = inspected.checked.days.keys().next().map_or(file.first_on.get(), |day| day.number());
     let first = first_item_date.min(file.first_on.get()) - DUPLICATE_WINDOW_DAYS;
     let mut entries = ledger.batches(None)?;
     let party = &inspected.checked.head.initiator;
-    // The registry cuts long names: their files' keys tell whether they are one.
+    // The registry truncates long names, so compare such parties by their files' keys.
     let is_same_party_as = |other: &BatchFile| {
         if file.initiator.len() < party.len() {
             FileIds::new(party, &other.message_id).key() == other.key
@@ -287,7 +295,7 @@ fn earlier_files(ledger: &dyn PaymentLedger, inspected: &FileInspection) -> Resu
     Ok(entries)
 }
 
-/// What stands behind the names of companies, in some files and not in others.
+/// Legal form suffixes of company names, which some files include and others omit.
 const LEGAL_FORMS: [&str; 28] = [
     "ltd",
     "limited",
@@ -319,10 +327,10 @@ const LEGAL_FORMS: [&str; 28] = [
     "nv",
 ];
 
-/// The same in Chinese, the longest first.
+/// Chinese legal form suffixes, longest first.
 const CHINESE_LEGAL_FORMS: [&str; 4] = ["有限责任公司", "股份有限公司", "有限公司", "公司"];
 
-/// However its name is spaced, in small letters or large, and with or without its legal form.
+/// Compares two party names, ignoring spacing, case and legal form.
 fn is_same_party(one: &str, other: &str) -> bool {
     one == other || !one.is_empty() && !other.is_empty() && party_words(one) == party_words(other)
 }
@@ -338,7 +346,7 @@ fn party_words(name: &str) -> Vec<String> {
     words
 }
 
-/// A file's items, one after the other.
+/// A sequential reader of a file's items.
 struct Items<'a> {
     source: Box<dyn ItemSource + 'a>,
     position: u64,
@@ -350,7 +358,7 @@ impl<'a> Items<'a> {
         Self { source, position: 0, block: String::new() }
     }
 
-    /// The next item that can be carried out, with its place from zero.
+    /// Returns the next executable item with its 0-based position.
     fn next(&mut self) -> Result<Option<(u64, Item)>, RunError> {
         while let Some(element) = self.source.next_element()? {
             let item = match element {
@@ -374,7 +382,7 @@ impl<'a> Items<'a> {
         while items.len() < count
             && let Some((position, mut item)) = self.next()?
         {
-            // An earlier file may have it behind another item of its id.
+            // In an earlier file, the item may follow another item with the same id.
             let discriminator = qualifier(&item, &self.block);
             item.disambiguator = (!discriminator.is_empty()).then(|| discriminator.into());
             items.push((position, item));
@@ -383,18 +391,19 @@ impl<'a> Items<'a> {
     }
 }
 
-/// The day that an item is for: its own, or the one on which its file was taken.
+/// Returns an item's date: its own, or else the date on which its file was accepted.
 fn day(item: &Item, file: &BatchFile) -> i32 {
     item.on.map_or(file.first_on.get(), fen_terms::Day::number)
 }
 
-/// An id that more payments to one payee have names none of them: another amount is another payment then.
+/// An id shared by more than this many payments to one payee identifies none of them. A different amount then
+/// means a different payment.
 const SHARED_ID_MAX: usize = 16;
 
-/// Payments alike but for their days that are looked at for one of the right day.
+/// Maximum number of payments, identical except for their dates, that are examined for a matching date.
 const DATE_CANDIDATES_MAX: usize = 1_024;
 
-/// Places of which some are taken; for each the next one that may be free.
+/// A set of slots, some of them taken. Each slot points to the next one that may be free.
 #[derive(Clone, Debug)]
 struct FreeSlots(Vec<usize>);
 
@@ -403,12 +412,12 @@ impl FreeSlots {
         Self((0..=count).collect())
     }
 
-    /// The first free place from here on; their count where there is none.
+    /// Returns the first free slot at or after `from`, or the number of slots if there is none.
     fn first(&mut self, from: usize) -> usize {
         let mut slot = from.min(self.0.len() - 1);
         while self.0[slot] != slot {
             let next = self.0[slot];
-            // Whoever comes this way again has half of it to go.
+            // Path halving: the next search along this chain takes half as many steps.
             self.0[slot] = self.0[next];
             slot = next;
         }
@@ -420,12 +429,12 @@ impl FreeSlots {
     }
 }
 
-/// Some items of the new file, sorted by what makes them the same.
+/// A window of the new file's items, sorted by their matching key.
 struct Window {
     payments: Vec<IndexedPayment>,
-    /// Those that were not found yet, so that none is counted twice.
+    /// The items not matched yet, so that none is counted twice.
     free: FreeSlots,
-    /// The day of those that state none.
+    /// The date of items that specify none.
     first_on: i32,
     filter: HashFilter,
 }
@@ -444,7 +453,8 @@ impl Window {
         Ok(Self { payments, free, first_on: file.first_on.get(), filter })
     }
 
-    /// Looks for the items in an earlier file; false where it lies elsewhere, or was done from there.
+    /// Searches an earlier file for the items. Returns `false` if that file or its outcomes are not stored
+    /// locally.
     fn compare(
         &mut self,
         file_dir: &FileStore,
@@ -453,7 +463,7 @@ impl Window {
     ) -> Result<bool, RunError> {
         let Ok(mut runs) = file_dir.index(entry) else { return Ok(false) };
         let mut outcomes: Option<Spool> = None;
-        // Each payment of the earlier file makes one of the new one a repeat: first those with the same amount.
+        // Each payment of the earlier file matches at most one in the new file. Match equal amounts first.
         let (mut free, mut others) = (self.free.clone(), Vec::new());
         while let Some(run) = runs.next(&self.filter)? {
             for previous in run {
@@ -476,7 +486,8 @@ impl Window {
         Ok(true)
     }
 
-    /// The item that is most surely the one that an earlier file has; of those with the same amount, or of the others.
+    /// Returns the best match for an earlier payment, among items with the same amount or, if
+    /// `has_same_amount` is false, with any amount.
     fn best_match(
         &self,
         previous: &IndexedPayment,
@@ -508,7 +519,8 @@ impl Window {
         likely
     }
 
-    /// Takes an item for one that an earlier file paid or will pay; false where it is not known here what became of that.
+    /// Records an item as a duplicate if the earlier file paid or will pay it. Returns `false` if the earlier
+    /// payment's outcome is not available locally.
     fn record_match(
         &mut self,
         file_dir: &FileStore,
@@ -540,7 +552,8 @@ impl Window {
     }
 }
 
-/// Whether two payments of one id and payee are one, by the days that they state and those on which their files were taken.
+/// Decides whether two payments with the same id and payee are the same, from their specified dates and the
+/// dates on which their files were accepted.
 fn confidence(
     ((specified, on), (other_specified, other_on)): ((Option<i32>, i32), (Option<i32>, i32)),
     has_same_amount: bool,
@@ -555,7 +568,8 @@ fn confidence(
     }
 }
 
-/// Whether an earlier file has paid an item, or will; nothing where it has not and will not.
+/// Returns `Some(true)` if an earlier file has paid an item, `Some(false)` if it will, and `None` if it never
+/// will.
 fn payment_state(entry: &BatchEntry, outcome: &Outcome) -> Option<bool> {
     match outcome.status.iso_status() {
         IsoStatus::Settled | IsoStatus::Changed => Some(true),
@@ -565,7 +579,7 @@ fn payment_state(entry: &BatchEntry, outcome: &Outcome) -> Option<bool> {
     }
 }
 
-/// Asks the books for items under the ids that they have in a file that lies elsewhere.
+/// Queries the ledger for items under the ids that they would have in a remote file.
 fn find_in_ledger(
     ledger: &dyn PaymentLedger,
     entry: &BatchEntry,
@@ -573,7 +587,8 @@ fn find_in_ledger(
     items: &[(u64, Item)],
 ) -> Result<Vec<(MatchConfidence, DuplicateMatch)>, RunError> {
     let last = entry.next_on.max(entry.file.first_on).get();
-    // The books don't say which day an item of the earlier file stated: none is behind its last one.
+    // The ledger does not record the date specified by an item of the earlier file, but none is later than
+    // that file's last date.
     let confidence = |item: &Item, has_same_amount| {
         let on = day(item, &inspected.file).max(last);
         confidence(((item.on.map(|_| on), on), (Some(last), last)), has_same_amount)
@@ -581,7 +596,7 @@ fn find_in_ledger(
     let mut candidates: Vec<&(u64, Item)> =
         items.iter().filter(|(_, item)| confidence(item, true).is_some()).collect();
     let (file_ids, mut found) = (FileIds::from_key(entry.file.key), Vec::new());
-    // Of items that share an id the first has it, and the others have what tells them apart.
+    // Among items that share an id, the first uses the plain id and the others add a discriminator.
     for is_first in [true, false] {
         let id = |(position, item): &&(u64, Item)| {
             let discriminator = item.disambiguator.clone().filter(|_| !is_first);
@@ -595,12 +610,12 @@ fn find_in_ledger(
         for (candidate, transfer) in candidates.into_iter().zip(transfers) {
             let (position, item) = candidate;
             let Some(transfer) = transfer else {
-                // The first of its id may have been refused, or left out.
+                // The first item with this id may have been rejected or omitted.
                 let is_shared = item.name().is_some_and(|name| inspected.checked.shared_ids.contains(&hash(name)));
                 others.extend((is_shared && item.disambiguator.is_some()).then_some(candidate));
                 continue;
             };
-            // A loan event posts in parts, which are not the item's amount.
+            // A loan event is posted in parts, which differ from the item's amount.
             let is_plain = item.operation == Operation::Transfer;
             if is_plain && transfer.credit_account_id.get() != item.credit {
                 others.extend(item.disambiguator.is_some().then_some(candidate));

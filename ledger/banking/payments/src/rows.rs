@@ -1,4 +1,4 @@
-//! The fields of an item in CSV and NDJSON, by the same names and with the same meaning in both.
+//! The fields of an item, which have the same names and meanings in CSV and NDJSON.
 
 pub use crate::rules::FIELDS;
 
@@ -11,21 +11,22 @@ use fen_tabular::{IntegerFormat, folded, is_scientific_notation, plain_number, t
 use fen_terms::{Day, Percent, Rate};
 use std::borrow::Cow;
 
-/// The fields' values, in their order; empty where there is none.
+/// The field values in order; an absent field is empty.
 pub(crate) type FieldRow<'a> = [&'a str; FIELDS.len()];
 
-/// What the rules say of fields that are empty.
+/// Returns the values that the rules specify for empty fields.
 pub(crate) fn defaults(rules: &Rules) -> FieldRow<'_> {
     FIELDS.map(|field| rules.default_of(field))
 }
 
-/// The longest id, as in ISO 20022.
+/// Maximum length of an id, as in ISO 20022.
 const ID_CHARACTERS_MAX: usize = 35;
 
-/// The longest name and the longest line of a text there.
+/// Maximum length of a name or a line of text in ISO 20022.
 const NAME_CHARACTERS_MAX: usize = 140;
 
-/// The item of a row. What is wrong with it is in the item: it is refused, and the rest of the file goes on.
+/// Parses a row into an item. Errors are recorded in the item, so that it is rejected and the rest of the
+/// file is still processed.
 pub(crate) fn item(row: &FieldRow<'_>, rules: &Rules, separators: AmountSeparators, order: Option<DateOrder>) -> Item {
     let [id, instruction_id, act, loan_id, product_id, debit, credit, amount, currency, on, ..] = *row;
     let mut item = Item {
@@ -100,7 +101,7 @@ pub(crate) fn item(row: &FieldRow<'_>, rules: &Rules, separators: AmountSeparato
     item
 }
 
-/// The field of a column, however its name is spelt: `Debit Account` is `debit_account`.
+/// Returns the field for a column name, ignoring case and separators: `Debit Account` is `debit_account`.
 pub(crate) fn field(name: &str) -> Option<usize> {
     let normalize = |name: &str| folded(name).replace([' ', '_', '-'], "");
     let exact = FIELDS.iter().position(|field| *field == name);
@@ -110,33 +111,33 @@ pub(crate) fn field(name: &str) -> Option<usize> {
     })
 }
 
-/// An id that is written as a number; programs that keep whole columns as decimals write 1001.0.
+/// Parses a numeric id. Programs that store entire columns as decimals write 1001.0.
 fn number(name: &str) -> Option<u128> {
     values::id(name.strip_suffix(".0").unwrap_or(name))
 }
 
-/// What to say of a number that a spreadsheet has cut.
+/// The message for a number that a spreadsheet has truncated.
 const TRUNCATED_HINT: &str = "was shortened by a spreadsheet: format the column as text there, and take the numbers from the first file again";
 
-/// The id that a cell names: a number, an IBAN, or a name under the bank's namespace.
+/// Parses the id in a cell: a number, an IBAN, or a name in the bank's namespace.
 fn parse_id(name: &str, rules: &Rules) -> Option<u128> {
     let name = &*tidy(name);
     if let Some(id) = number(name) {
         return Some(id);
     }
-    // 1.23E+15 is what a spreadsheet left of a longer number: it is nobody's name.
+    // 1.23E+15 is a longer number truncated by a spreadsheet, never a name.
     if is_scientific_notation(name) {
         return None;
     }
-    // 1,001 is what it made of 1001, unless a bank has names of its own.
+    // 1,001 is a spreadsheet's formatting of 1001, unless the bank uses its own names.
     if let Some((digits, IntegerFormat::Grouped(_))) = plain_number(name) {
         return if rules.namespace.is_none() { values::id(&digits) } else { None };
     }
-    // An IBAN is one account, whatever names a bank has.
+    // An IBAN always maps to the same account, regardless of the bank's namespace.
     values::lenient_iban(name).or_else(|| rules.id(name))
 }
 
-/// What a spreadsheet did to a name that is none, and what to do.
+/// Returns a hint for an invalid id: how a spreadsheet may have altered it, and the remedy.
 fn spreadsheet_hint(name: &str) -> String {
     match plain_number(name) {
         Some((digits, _)) => format!(
@@ -147,13 +148,13 @@ fn spreadsheet_hint(name: &str) -> String {
     }
 }
 
-/// A text in lines of 140 characters, as ISO 20022 has them.
+/// Splits text into lines of 140 characters, as ISO 20022 requires.
 fn lines(text: &str) -> Vec<String> {
     let characters: Vec<char> = text.chars().collect();
     characters.chunks(NAME_CHARACTERS_MAX).map(|line| line.iter().collect()).collect()
 }
 
-/// As much of an id as one may have.
+/// Truncates an id to the maximum length.
 fn truncate_id(id: &str) -> &str {
     truncate(id, ID_CHARACTERS_MAX)
 }
@@ -162,7 +163,7 @@ fn truncate(text: &str, characters_max: usize) -> &str {
     text.char_indices().nth(characters_max).map_or(text, |(end, _)| &text[..end])
 }
 
-/// A day with slashes or hyphens and its year last.
+/// A date with slashes or hyphens and the year last.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct YearLastDate<'t> {
     first: &'t str,
@@ -171,7 +172,7 @@ pub(crate) struct YearLastDate<'t> {
 }
 
 impl YearLastDate<'_> {
-    /// What comes first, where one of both can be no month.
+    /// Infers the date order if exactly one of the two parts cannot be a month.
     pub(crate) fn order(self) -> Option<DateOrder> {
         match (cannot_be_month(self.first), cannot_be_month(self.second)) {
             (true, false) => Some(DateOrder::DayFirst),
@@ -180,7 +181,7 @@ impl YearLastDate<'_> {
         }
     }
 
-    /// Whether it is one of two days.
+    /// Returns whether the text could be either of two dates.
     pub(crate) fn is_ambiguous(self) -> bool {
         let number = |part: &str| part.parse::<u8>().ok();
         !cannot_be_month(self.first) && !cannot_be_month(self.second) && number(self.first) != number(self.second)
@@ -197,7 +198,7 @@ fn cannot_be_month(part: &str) -> bool {
     part.parse::<u8>().is_ok_and(|number| number > 12)
 }
 
-/// A text such as `04/11/2026` or `4-11-2026`.
+/// Splits a date such as `04/11/2026` or `4-11-2026` into its parts.
 pub(crate) fn year_last_date(text: &str) -> Option<YearLastDate<'_>> {
     let text = without_midnight(text);
     let separator =
@@ -211,7 +212,7 @@ pub(crate) fn year_last_date(text: &str) -> Option<YearLastDate<'_>> {
     (is_valid && parts.next().is_none()).then_some(YearLastDate { first, second, year })
 }
 
-/// A day, if one is given.
+/// Parses an optional date.
 fn day(text: &str, order: Option<DateOrder>) -> Result<Option<Day>, ItemError> {
     if text.is_empty() {
         return Ok(None);
@@ -240,26 +241,28 @@ fn day(text: &str, order: Option<DateOrder>) -> Result<Option<Day>, ItemError> {
     })
 }
 
-/// The day of a text as people, programs and spreadsheets write it, where it has one reading.
+/// Parses a date in the formats used by people, programs and spreadsheets, if it is unambiguous.
 pub fn parse_date(text: &str) -> Option<Day> {
     Day::parse(text).or_else(|| parse_informal_date(text))
 }
 
-/// The day for which a spreadsheet writes a number such as 46083 where a cell is no date to it: days since 1899-12-30.
+/// Parses a serial date such as 46083 (days since 1899-12-30), which a spreadsheet writes when a cell is not
+/// formatted as a date.
 pub fn parse_serial_date(text: &str) -> Option<Day> {
     let number: i32 = text.strip_suffix(".0").unwrap_or(text).parse().ok()?;
-    // From 1990 to 2099; what is smaller or larger is some other number.
+    // Accept only 1990 to 2099; a number outside that range is not a date.
     (32_874..73_051).contains(&number).then(|| Day::from_number(number - 25_569)).flatten()
 }
 
-/// A day without the time that programs write behind it.
+/// Strips the midnight time that programs append to a date.
 fn without_midnight(text: &str) -> &str {
     let parts = text.split_once(['T', ' ']).filter(|(_, time)| time.starts_with("00:00"));
     parts.map_or(text, |(day, _)| day)
 }
 
-/// A day as people and spreadsheets write it, where it has one reading: `2026/3/2`, `2.3.2026`, `2026-03-02 00:00:00`. What has
-/// slashes and begins with the day or the month is a day only if one of both can't be a month.
+/// Parses an unambiguous date as written by people and spreadsheets: `2026/3/2`, `2.3.2026`,
+/// `2026-03-02 00:00:00`. A date with slashes that starts with the day or the month is accepted only if one
+/// of the two cannot be a month.
 fn parse_informal_date(text: &str) -> Option<Day> {
     let text = without_midnight(text);
     if let Some(year_last) = year_last_date(text) {
@@ -289,7 +292,7 @@ fn parse_informal_date(text: &str) -> Option<Day> {
     Day::parse(&format!("{year}-{month:0>2}-{day:0>2}"))
 }
 
-/// The month of `21 Dec 2026` or `December 21, 2026`, and the day and the year beside it.
+/// Returns the month, day and year of a date such as `21 Dec 2026` or `December 21, 2026`.
 fn named_month([first, second, year]: [&str; 3]) -> Option<(usize, [&str; 2])> {
     const MONTHS: [&str; 12] =
         ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
@@ -302,7 +305,7 @@ fn named_month([first, second, year]: [&str; 3]) -> Option<(usize, [&str; 2])> {
     Some((month, [day, year]))
 }
 
-/// What a loan states of its own: periods, annual rate, daily rate, first due day.
+/// Parses a loan's own terms: periods, annual rate, daily rate and first due date.
 pub(crate) fn parse_terms(
     values: &[&str],
     order: Option<DateOrder>,
@@ -337,7 +340,8 @@ pub(crate) fn parse_terms(
     })))
 }
 
-/// A rate as spreadsheets write it, with a point: `7,2 %` is 7.2. A comma before three digits may stand behind thousands.
+/// Normalises a spreadsheet's rate to use a decimal point: `7,2 %` becomes 7.2. A comma before three digits
+/// may be a thousands separator.
 fn rate(text: &str) -> Cow<'_, str> {
     let text = text.trim_end_matches('%').trim_end();
     match text.split_once(',') {
@@ -417,7 +421,7 @@ mod tests {
             "these are names"
         );
         assert!(parse_id("Anna", &with_namespace).is_some() && parse_id("Anna", &Rules::default()).is_none());
-        // Saved by another system, an accent may be a letter of its own.
+        // Another system may store an accent as a separate combining character.
         assert_eq!(parse_id("Jo\u{308}rg", &with_namespace), parse_id("J\u{f6}rg", &with_namespace));
         let iban = values::iban_account("DE89370400440532013000").ok();
         assert_eq!(parse_id("DE89 3704 0044 0532 0130 00", &Rules::default()), iban);

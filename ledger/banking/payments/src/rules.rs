@@ -1,5 +1,5 @@
-//! The rules under which a bank takes files, in TOML: what columns mean, which accounts are opened, whose release a
-//! file waits for, and which days it is done on. A key that is not known is refused.
+//! A bank's rules for accepting payment files, in TOML: what columns mean, which accounts are opened, when a
+//! file needs approval, and on which days it is executed. Unknown keys are rejected.
 
 use crate::values::{self, AmountSeparators};
 use crate::legacy_accounts::legacy_ids;
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use unicode_normalization::UnicodeNormalization as _;
 use uuid::Uuid;
 
-/// Every field of an item in CSV and NDJSON.
+/// All fields of an item in CSV and NDJSON.
 pub const FIELDS: [&str; 17] = [
     "id",
     "instruction_id",
@@ -35,52 +35,53 @@ pub const FIELDS: [&str; 17] = [
     "creditor_name",
 ];
 
-/// The rules as they are written; the example that comes with Fen, `ops/examples/batch.toml`, explains each key.
+/// The rules as written in TOML. The bundled example, `ops/examples/batch.toml`, explains each key.
 #[derive(Deserialize, Clone, Default, Debug)]
 #[serde(deny_unknown_fields, default)]
 pub struct Rules {
-    /// Names of accounts and loans that are no numbers become ids under this; without it they are refused.
+    /// The namespace in which non-numeric account and loan names are mapped to ids. Without it, such names
+    /// are rejected.
     pub namespace: Option<String>,
-    /// What is true of every item that does not say otherwise: field names and their values.
+    /// Default values, by field name, for items that omit the field.
     pub every: BTreeMap<String, String>,
-    /// The outer form of CSV files.
+    /// The format of CSV files.
     pub csv: CsvFormat,
-    /// Plain transfers.
+    /// Settings for plain transfers.
     pub transfer: TransferRule,
-    /// Accounts that are opened when money comes for them.
+    /// Settings for accounts that are opened automatically when a payment arrives for them.
     pub open: Option<OpenRule>,
-    /// Four eyes.
+    /// Maker-checker approval.
     pub release: ApprovalRule,
-    /// Days.
+    /// Date handling.
     pub dates: DateRule,
     /// Direct debits and collections.
     pub collect: CollectRule,
 }
 
-/// The outer form of CSV files.
+/// The format of CSV files.
 #[derive(Deserialize, Clone, Debug)]
 #[serde(deny_unknown_fields, default)]
 pub struct CsvFormat {
-    /// Between columns; one ASCII character.
+    /// The column delimiter; one ASCII character.
     pub delimiter: char,
-    /// Around texts; one ASCII character.
+    /// The quote character; one ASCII character.
     pub quote: char,
-    /// Fields of an item, and the columns (by their names in the header) where they stand; a column with a field's
-    /// own name needs no entry.
+    /// Maps item fields to column names in the header. A column named after its field needs no entry.
     pub columns: BTreeMap<String, String>,
-    /// Columns that mean nothing here.
+    /// Columns to ignore.
     pub ignore: Vec<String>,
-    /// How bytes are letters, where the file does not show it: `windows-1252`, `gb18030`; also of NDJSON.
+    /// The character encoding, if the file does not indicate one: `windows-1252`, `gb18030`. Also applies to
+    /// NDJSON.
     pub encoding: Option<String>,
-    /// What stands before the decimals of amounts, `.` or `,`; where it is not stated, the amounts tell it.
+    /// The decimal separator of amounts, `.` or `,`. If unset, it is inferred from the amounts.
     pub decimal: Option<char>,
-    /// What stands between thousands; where only the decimal sign is stated, the other one.
+    /// The thousands separator. If only the decimal separator is set, it defaults to the other of the two.
     pub thousands: Option<char>,
-    /// Which comes first in days with slashes; where it is not stated, the days tell it.
+    /// The order of day and month in dates with slashes. If unset, it is inferred from the dates.
     pub dates: Option<DateOrder>,
 }
 
-/// Which comes first where a day is written as `04/11/2026`.
+/// The order of day and month in a date such as `04/11/2026`.
 #[derive(Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DateOrder {
     /// As in most countries.
@@ -92,7 +93,7 @@ pub enum DateOrder {
 }
 
 impl CsvFormat {
-    /// The signs in amounts, as far as they are stated.
+    /// Returns the separators in amounts, as far as they are configured.
     pub(crate) fn separators(&self) -> AmountSeparators {
         let other = self.decimal.map(|decimal| Separators::of(decimal).thousands);
         AmountSeparators { decimal: self.decimal, thousands: self.thousands.or(other) }
@@ -114,11 +115,11 @@ impl Default for CsvFormat {
     }
 }
 
-/// Plain transfers.
+/// Settings for plain transfers.
 #[derive(Deserialize, Clone, Debug)]
 #[serde(deny_unknown_fields, default)]
 pub struct TransferRule {
-    /// The reason's code in the bank's chart.
+    /// The transfer's reason code in the bank's chart of accounts.
     pub code: u16,
 }
 
@@ -128,55 +129,58 @@ impl Default for TransferRule {
     }
 }
 
-/// Accounts that are opened when money comes for them.
+/// Settings for accounts that are opened automatically when a payment arrives for them.
 #[derive(Deserialize, Clone, Debug)]
 #[serde(deny_unknown_fields)]
 pub struct OpenRule {
-    /// Their code in the bank's chart.
+    /// The account code in the bank's chart of accounts.
     pub code: u16,
-    /// Their flags, by the names of `fen exec`.
+    /// The account flags, named as in `fen exec`.
     #[serde(default)]
     pub flags: Vec<String>,
 }
 
-/// Four eyes.
+/// Settings for maker-checker approval.
 #[derive(Deserialize, Clone, Default, Debug)]
 #[serde(deny_unknown_fields, default)]
 pub struct ApprovalRule {
-    /// A file that comes to more than this, in major units, waits for a second person; nothing is never.
+    /// A file whose total exceeds this amount, in major units, needs approval by a second person. If unset,
+    /// no file does.
     pub above: Option<String>,
 }
 
-/// What is done with a day that is past.
+/// The handling of items dated in the past.
 #[derive(Deserialize, Clone, Copy, Default, PartialEq, Eq, Debug)]
 #[serde(rename_all = "snake_case")]
 pub enum PastDates {
-    /// On the bank's day.
+    /// The item is executed on the current business date.
     #[default]
     Today,
-    /// Loan events count from the day that they state.
+    /// Loan events take effect from their specified date.
     AsStated,
-    /// It is refused.
+    /// The item is rejected.
     Refuse,
 }
 
-/// Days.
+/// Settings for date handling.
 #[derive(Deserialize, Clone, Default, Debug)]
 #[serde(deny_unknown_fields, default)]
 pub struct DateRule {
-    /// What is done with a day that is past.
+    /// The handling of items dated in the past.
     pub past: PastDates,
-    /// A file that comes later than this time (`16:30`) of the bank's day, by the bank's zone, is for the next business day.
+    /// The cut-off time (`16:30`) in the bank's time zone. A file received later on the business date is
+    /// executed on the next business day.
     pub cut_off: Option<String>,
-    /// The bank's zone, as hours from Greenwich.
+    /// The bank's time zone, as an offset from UTC in hours.
     pub zone_hours: i8,
-    /// The same by its name (`Asia/Kolkata`, with summer time where it has one) or as `+05:30`.
+    /// The bank's time zone by name (`Asia/Kolkata`, with daylight saving time where it applies) or as an
+    /// offset (`+05:30`).
     pub zone: Option<String>,
-    /// Days of the week without business; what is for one of them is done on the next business day.
+    /// Weekdays that are not business days. Items dated on one of them are executed on the next business day.
     pub weekend: Vec<String>,
-    /// Days off beside them, rising.
+    /// Additional holidays, in ascending order.
     pub days_off: Vec<String>,
-    /// Days that are worked although they fall on a weekend, rising.
+    /// Weekend dates that are business days, in ascending order.
     pub working_days: Vec<String>,
 }
 
@@ -184,34 +188,34 @@ pub struct DateRule {
 #[derive(Deserialize, Clone, Copy, Default, Debug)]
 #[serde(deny_unknown_fields, default)]
 pub struct CollectRule {
-    /// Whether a repayment takes what is there, if it is not all.
+    /// Whether a repayment collects the available funds when they do not cover the full amount.
     pub partly: bool,
-    /// On how many later days what was not there is asked for again.
+    /// Number of later days on which collection of a shortfall is retried.
     pub retry_days: u16,
 }
 
 impl CollectRule {
-    /// Whether more is done about a repayment that was short.
+    /// Returns whether a repayment with insufficient funds is collected partially or retried.
     pub(crate) fn allows_partial_or_retry(self) -> bool {
         self.partly || self.retry_days > 0
     }
 }
 
 impl Rules {
-    /// Reads rules.
+    /// Parses and validates rules.
     ///
     /// # Errors
-    /// In words, with the place.
+    /// Returns an error message, with the location, if the rules are invalid.
     pub fn parse(decode: &str) -> Result<Self, String> {
         let rules: Self = fen_tabular::from_toml(decode).map_err(|error| simplify_parse_error(&error))?;
         rules.check()?;
         Ok(rules)
     }
 
-    /// The text of a file of rules, however an editor saved it.
+    /// Decodes a rules file, whichever encoding an editor saved it in.
     ///
     /// # Errors
-    /// In words, where its bytes are no text that shows its encoding.
+    /// Returns an error message if the bytes are not text in a detectable encoding.
     pub fn decode(bytes: &[u8]) -> Result<String, String> {
         fen_tabular::read_document(bytes).map_err(|error| error.to_string())
     }
@@ -250,12 +254,12 @@ impl Rules {
         Ok(())
     }
 
-    /// The encoding that is stated for files that do not show theirs.
+    /// Returns the encoding configured for files that do not indicate their own.
     pub(crate) fn encoding(&self) -> Option<TextEncoding> {
         self.csv.encoding.as_deref().and_then(TextEncoding::from_label)
     }
 
-    /// The id that a name stands for.
+    /// Returns the id that a name maps to.
     pub(crate) fn id(&self, name: &str) -> Option<u128> {
         if let Some(id) = values::id(name) {
             return Some(id);
@@ -264,23 +268,23 @@ impl Rules {
         Some(Uuid::new_v5(&namespace, normalize(name).as_bytes()).as_u128())
     }
 
-    /// The namespace under which names become ids.
+    /// Returns the UUID namespace in which names are mapped to ids.
     fn uuid(&self) -> Option<Uuid> {
         let name = self.namespace.as_deref()?;
         let derive_from_name = || Uuid::new_v5(&Uuid::NAMESPACE_OID, normalize(name).as_bytes());
         Some(Uuid::parse_str(name).unwrap_or_else(|_| derive_from_name()))
     }
 
-    /// The ids that earlier releases made of an IBAN; none of any other name.
+    /// Returns the ids that earlier releases derived from an IBAN. Empty for any other name.
     pub(crate) fn former_ids(&self, name: &str) -> Vec<u128> {
         let namespace = self.uuid().filter(|_| values::lenient_iban(name).is_some());
         namespace.map(|namespace| legacy_ids(&namespace, &normalize(name))).unwrap_or_default()
     }
 
-    /// The flags of accounts that are opened.
+    /// Returns the flags of automatically opened accounts.
     ///
     /// # Errors
-    /// Names one that is none.
+    /// Returns an error that names the first invalid flag.
     pub(crate) fn open_flags(&self) -> Result<AccountFlags, String> {
         let mut flags = AccountFlags::NONE;
         for name in self.open.iter().flat_map(|open| &open.flags) {
@@ -294,18 +298,18 @@ impl Rules {
         Ok(flags)
     }
 
-    /// The code of plain transfers.
+    /// Returns the code of plain transfers.
     pub(crate) fn transfer_code(&self) -> Code {
         Code::new(self.transfer.code)
     }
 
-    /// Whether a file that comes to so much waits for a second person.
+    /// Returns whether a file with this total needs maker-checker approval.
     pub fn needs_approval(&self, sum: crate::item::Sum) -> bool {
         let above = self.release.above.as_deref().and_then(crate::item::Sum::parse);
         above.is_some_and(|above| sum > above)
     }
 
-    /// The bank's days off.
+    /// Returns the bank's holiday calendar.
     pub(crate) fn holidays(&self) -> Result<Holidays, String> {
         let days = |name: &str, texts: &[String]| -> Result<Vec<Day>, String> {
             let day = |decode: &String| {
@@ -332,8 +336,8 @@ impl Rules {
         Ok(holidays)
     }
 
-    /// The first business day on which something of a file can be done that comes at an instant of the calendar, while
-    /// the bank's day is `today`.
+    /// Returns the first business day on which a file can be executed if it is received at calendar time
+    /// `now` while the business date is `today`.
     pub(crate) fn earliest_business_day(&self, today: Day, now: (Day, u16)) -> Day {
         let cut_off = self.cut_off_minutes().ok().flatten();
         let is_after_cut_off = cut_off.is_some_and(|cut_off| now > (today, cut_off));
@@ -341,7 +345,7 @@ impl Rules {
         self.holidays().map_or(day, |holidays| holidays.rolled(day))
     }
 
-    /// The bank's zone.
+    /// Returns the bank's time zone.
     fn zone(&self) -> Result<TimeZone, String> {
         let Some(name) = &self.dates.zone else {
             return Ok(TimeZone::fixed(Offset::constant(self.dates.zone_hours)));
@@ -360,7 +364,7 @@ impl Rules {
         zone.ok_or_else(|| format!("dates.zone: '{name}' is not a zone like Europe/Berlin or +05:30"))
     }
 
-    /// The day and its minute in the bank's zone, by seconds since 1970.
+    /// Converts seconds since the Unix epoch to the date and minute of the day in the bank's time zone.
     pub fn local_time(&self, seconds: i64) -> (Day, u16) {
         let local_time = self.zone().ok().zip(Timestamp::from_second(seconds).ok());
         let Some(local_time) = local_time.map(|(zone, instant)| zone.to_datetime(instant)) else {
@@ -370,7 +374,8 @@ impl Rules {
         (Day::parse(&local_time.date().to_string()).unwrap_or(Day::MIN), u16::from(hour) * 60 + u16::from(minute))
     }
 
-    /// The day of an instant as it is written; in the bank's own zone where both name one.
+    /// Returns the date of a timestamp as written, or in the bank's time zone if both the timestamp and the
+    /// rules specify a zone.
     pub(crate) fn day_of_instant(&self, decode: &str) -> Option<Day> {
         let written = Day::parse(decode.get(..10)?)?;
         let has_zone = self.dates.zone.is_some() || self.dates.zone_hours != 0;
@@ -378,19 +383,19 @@ impl Rules {
         Some(instant.map_or(written, |instant| self.local_time(instant.as_second()).0))
     }
 
-    /// The cut-off, in minutes of the day.
+    /// Returns the cut-off time in minutes since midnight.
     fn cut_off_minutes(&self) -> Result<Option<u16>, String> {
         let Some(decode) = &self.dates.cut_off else { return Ok(None) };
         minutes(decode).map(Some).ok_or_else(|| format!("dates.cut_off: '{decode}' is not a time like 16:30"))
     }
 
-    /// The default of a field, if it has one.
+    /// Returns the default value of a field, or an empty string if it has none.
     pub(crate) fn default_of(&self, field: &str) -> &str {
         self.every.get(field).map_or("", String::as_str)
     }
 }
 
-/// A fault of the parser without the names that programmers have for values.
+/// Rewrites a TOML parser error without Rust type names.
 fn simplify_parse_error(error: &str) -> String {
     let Some((before, detail)) = error.split_once("invalid type: ") else { return error.to_owned() };
     let (found, expected) = detail.split_once(", expected ").unwrap_or((detail, ""));
@@ -406,12 +411,12 @@ fn simplify_parse_error(error: &str) -> String {
     format!("{before}{hint}")
 }
 
-/// However a system writes accents, a name is the same one.
+/// Normalises a name to NFC, so that it compares equal however its accents are encoded.
 fn normalize(text: &str) -> String {
     text.nfc().collect()
 }
 
-/// Minutes of a time like `16:30`.
+/// Parses a time such as `16:30` into minutes since midnight.
 fn minutes(text: &str) -> Option<u16> {
     let (hours, minutes) = text.split_once(':')?;
     let (hours, minutes): (u16, u16) = (hours.parse().ok()?, minutes.parse().ok()?);

@@ -1,16 +1,17 @@
-//! Carries out what of a file is due: reads it from its beginning, passes over what has its outcome, and sends the rest
-//! in full commands, a few under way at once.
+//! Executes the due items of a payment file. Reads the file from the start, skips items that already have an
+//! outcome, and sends the rest in full-size commands, several in flight at once.
 //!
-//! A run is stopped at any moment and begun again: what was sent answers as the first time. Every second (and at the
-//! end) the outcomes so far are made durable, then the registry is told; its answer says whether the file was
-//! cancelled.
+//! A run can be interrupted at any point and restarted, because resent items return their original result.
+//! Every second, and at the end, the outcomes so far are synced to disk and then reported to the registry,
+//! whose reply shows whether the file was cancelled.
 //!
-//! **All or none.** A file that is taken as a whole goes as one linked command where that holds it. A larger one is run
-//! twice: first everything is reserved, and the registry decides, once, whether all is posted or all let go; the second
-//! pass does that. See `Pass`.
+//! **All or nothing.** An atomic file is sent as one linked command if it fits. A larger one takes two
+//! passes: the first reserves every item, the registry then decides once whether to post or void them all,
+//! and the second pass applies that decision. See `ItemPass`.
 //!
-//! **The window.** A few commands are under way at once, of a size that keeps a customer's own transfer waiting behind a
-//! millisecond or two of a file, not behind the file: see [`Room`]. While others pay, it steps back (`pace.rs`).
+//! **The window.** Only a few commands are in flight, sized so that a customer's own transfer waits for a
+//! millisecond or two of the file rather than for all of it: see [`BatchLimits`]. The run yields to other
+//! payment traffic (`pace.rs`).
 
 mod collect;
 
@@ -39,17 +40,17 @@ use std::time::Duration;
 use std::{fmt, io};
 use tokio::time::Instant;
 
-/// How often outcomes are made durable and the registry is told.
+/// The interval at which outcomes are synced and reported to the registry.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Why a run ended before its end.
+/// An error that aborted a run.
 #[derive(Debug)]
 pub enum RunError {
-    /// The file is not what was checked.
+    /// The file differs from the one that was validated.
     File(FileError),
-    /// The books could not be asked; the same run may be begun again.
+    /// A ledger request failed. The run can be restarted.
     Ledger(LedgerError),
-    /// The outcomes could not be kept; the same run may be begun again.
+    /// The outcomes could not be stored. The run can be restarted.
     Spool(io::Error),
 }
 
@@ -83,40 +84,40 @@ impl From<io::Error> for RunError {
     }
 }
 
-/// What a run needs beside the books.
+/// The inputs of a run, other than the ledger.
 pub struct FileRun<'a> {
     /// The file's entry in the registry.
     pub entry: &'a BatchEntry,
-    /// The rules that it was taken under.
+    /// The rules under which the file was accepted.
     pub rules: &'a Rules,
-    /// Items that stand in it twice, as the check found them, unless its source tells them.
+    /// The duplicate items found by validation, unless the item source marks them itself.
     pub duplicates: &'a HashSet<u64>,
-    /// The day, where the books know none.
+    /// The date to use if the ledger has no business date.
     pub today: Day,
 }
 
-/// How a run ended.
+/// The result of a run.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RunResult {
-    /// Where the file stands now.
+    /// The file's current state.
     pub state: BatchState,
-    /// How far it is.
+    /// The file's progress.
     pub progress: BatchProgress,
-    /// The next day on which something is to be done.
+    /// The next date on which an item is due.
     pub next_on: Option<Day>,
 }
 
-/// What a run does with each item.
+/// The action that a run applies to each item.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum ItemPass {
-    /// What it asks for.
+    /// Executes the item as requested.
     Execute,
-    /// Reserves its money, until one can't be reserved.
+    /// Reserves the item's funds, stopping at the first failed reservation.
     Hold,
-    /// Posts what is reserved.
+    /// Posts the reservation.
     Post,
-    /// Lets go what is reserved. What may have been reserved without anybody having kept it is reserved once more
-    /// first, so that a command that is late finds its ids used.
+    /// Voids the reservation. An item that may have been reserved without a recorded outcome is first
+    /// reserved again, so that a delayed command finds its ids already used.
     Void,
 }
 
@@ -125,7 +126,7 @@ impl ItemPass {
         match (entry.file.acceptance, entry.state) {
             (Acceptance::Held, BatchState::Posts) => Self::Post,
             (Acceptance::Held, BatchState::Voids) => Self::Void,
-            // Done before: what it came to is gathered again.
+            // The file has already finished, so this run only rebuilds its outcomes.
             (Acceptance::Held, BatchState::Done | BatchState::Cancelled) => {
                 if entry.progress.taken > 0 {
                     Self::Post
@@ -141,39 +142,40 @@ impl ItemPass {
     }
 }
 
-/// An item in a command under way.
+/// An item in an in-flight command.
 pub(crate) struct SentItem {
     pub(crate) position: u64,
     pub(crate) item: Item,
-    /// The id under which it was or will be asked for first.
+    /// The id of the item's first attempt.
     pub(crate) id: u128,
-    /// What it came to so far.
+    /// The item's outcome so far.
     pub(crate) previous: Outcome,
 }
 
-/// A place in a chunk.
+/// An entry in a chunk.
 enum ChunkItem {
-    /// Part of the command.
+    /// The item is part of the command.
     Requested(SentItem),
-    /// Was short on an earlier day: what is missing is asked for when the command has its answers.
+    /// The item had insufficient funds on an earlier day. The shortfall is collected after the command's
+    /// reply arrives.
     Retry(SentItem),
-    /// Decided without asking: where it stands, its currency, and what it came to.
+    /// The item was decided without a request. Holds its position, currency and outcome.
     Decided(u64, u32, Outcome),
 }
 
-/// A command in the making.
+/// A command being built.
 #[derive(Default)]
 struct Chunk {
     entries: Vec<ChunkItem>,
     openings: Vec<Account>,
-    /// Sent first; nobody waits for what they come to.
+    /// Transfers sent ahead of the command, without waiting for their results.
     pre_holds: Vec<Transfer>,
     transfers: Vec<Transfer>,
     loan_operations: Vec<fen_book::loan::order::LoanOrder>,
 }
 
 impl Chunk {
-    /// Whether it should go; a file that is taken as a whole goes in one command.
+    /// Returns whether the chunk should be sent. An atomic file is sent in one command.
     fn is_full(&self, acceptance: Acceptance, limits: BatchLimits) -> bool {
         let transfers_max = if acceptance == Acceptance::Whole { limits.chain } else { limits.transfers };
         self.transfers.len() >= transfers_max
@@ -182,7 +184,7 @@ impl Chunk {
     }
 }
 
-/// A command that has no answer yet.
+/// A command that is awaiting its reply.
 struct InFlight<'a> {
     entries: Vec<ChunkItem>,
     pre_holds: Option<PendingOutcomes<'a>>,
@@ -201,18 +203,18 @@ pub(crate) struct RunContext<'a, B: PaymentLedger + ?Sized> {
     pace: Throttle,
     progress: BatchProgress,
     pub(crate) holidays: Holidays,
-    /// The next day on which an item that is open is to be done.
+    /// The next date on which an open item is due.
     pub(crate) next_due_on: Option<Day>,
     seen_duplicates: HashSet<String>,
     last_report: Instant,
-    /// Where the file stands, as the registry said last.
+    /// The file's state, as last reported by the registry.
     state: BatchState,
 }
 
-/// Carries out what of a file is due. `watch` is told how far it is, after every command.
+/// Executes the due items of a file. `on_progress` is called with the progress after every command.
 ///
 /// # Errors
-/// See [`RunFault`]. What was done before is kept.
+/// See [`RunError`]. Work completed before the error is retained.
 pub fn run<B: PaymentLedger + ?Sized>(
     books: &B,
     job: &FileRun<'_>,
@@ -273,24 +275,26 @@ pub fn run<B: PaymentLedger + ?Sized>(
 }
 
 impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
-    /// Whether the file was done before this run, which gathers what its items came to.
+    /// Returns whether the file finished before this run, which then only rebuilds the item outcomes.
     pub(crate) fn has_ended(&self) -> bool {
         self.job.entry.state.has_ended()
     }
 
-    /// Whether it was cancelled before this run: what was done by then is gathered, and the rest stays open.
+    /// Returns whether the file was cancelled before this run. Outcomes up to the cancellation are rebuilt,
+    /// and the remaining items stay open.
     pub(crate) fn was_cancelled(&self) -> bool {
         self.job.entry.state == BatchState::Cancelled
     }
 
-    /// Whether the rest of the file is not looked at: it was cancelled meanwhile, or one item of the whole can't be reserved.
+    /// Returns whether to skip the rest of the file, because it was cancelled during the run or an item of an
+    /// atomic file cannot be reserved.
     fn must_stop(&self) -> bool {
         let is_rejected =
             self.pass == ItemPass::Hold && (self.progress.refused > 0 || self.state.is_decided());
         is_rejected || (self.state == BatchState::Cancelled && !self.was_cancelled())
     }
 
-    /// Puts an item into the chunk, unless it has its outcome.
+    /// Adds an item to the chunk, unless it already has an outcome.
     fn item(&mut self, item: Item, position: u64) -> Result<(), RunError> {
         let previous = self.spool.get(position)?;
         let is_duplicate = item.name().filter(|_| item.disambiguator.is_none()).is_some_and(|name| {
@@ -314,7 +318,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         self.enqueue(item, position, previous)
     }
 
-    /// What an item's day decides: it is for later, or too late.
+    /// Returns the outcome implied by an item's date, if it is not yet due or is too late.
     fn outcome_by_date(&mut self, item: &Item) -> Option<Outcome> {
         let on = self.holidays.rolled(item.on?);
         if on > self.planner.today {
@@ -325,7 +329,8 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         is_late.then(|| Outcome::rejected(Reason::DateInvalid))
     }
 
-    /// Items of one kind share a command; where the kind changes, the command goes, so that the file's order is kept.
+    /// Adds an item to the command. A command holds one kind of item and is sent when the kind changes, which
+    /// preserves the file's order.
     fn enqueue(&mut self, item: Item, position: u64, previous: Outcome) -> Result<(), RunError> {
         let is_transfer = item.operation == Operation::Transfer;
         let kind_changes =
@@ -356,7 +361,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         Ok(())
     }
 
-    /// Sends the chunk; where too many are under way, waits for the first of them.
+    /// Sends the chunk. If too many commands are in flight, waits for the oldest.
     fn send(&mut self) -> Result<(), RunError> {
         let mut chunk = std::mem::take(&mut self.chunk);
         if self.job.entry.file.acceptance == Acceptance::Whole && !self.recover_applied_chain(&mut chunk)? {
@@ -394,12 +399,13 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         Ok(())
     }
 
-    /// Whether a file that goes as one linked command was done before, by a run that did not live to keep what it came to.
-    /// Asked again, a chain whose members exist would be refused.
+    /// Returns whether a file sent as one linked command was already applied by a run that died before
+    /// storing the outcomes. Resending a chain whose transfers exist would be rejected.
     fn recover_applied_chain(&self, chunk: &mut Chunk) -> Result<bool, RunError> {
         let ids: Vec<u128> = chunk.transfers.iter().map(|transfer| transfer.id.get()).collect();
         let done: Option<Vec<_>> = self.books.executed_at(&ids)?.into_iter().collect();
-        // Where only some exist, somebody else took their ids: the chain is asked, and refused.
+        // If only some of the transfers exist, another client used their ids. The chain is then sent and
+        // rejected.
         let Some(timestamps) = done.filter(|timestamps| !timestamps.is_empty()) else { return Ok(false) };
         let mut timestamps = timestamps.into_iter();
         for chunk_item in &mut chunk.entries {
@@ -413,9 +419,9 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         Ok(true)
     }
 
-    /// Of a file that has ended, asks again only for what the books have, which answers as the first time. What they do not
-    /// have was refused, whatever they would say today: unlike a transfer's, a loan event's id is free again after most
-    /// refusals. Or the file was cancelled before it.
+    /// For a finished file, resends only the events that the ledger already has, which return their original
+    /// result. The others were rejected, or the file was cancelled before reaching them. They must not be
+    /// re-evaluated today: unlike a transfer id, a loan event id is reusable after most rejections.
     fn retain_applied(&self, chunk: &mut Chunk) -> Result<(), RunError> {
         let requested_ids = chunk.entries.iter().filter_map(|chunk_item| match chunk_item {
             ChunkItem::Requested(requested_ids) => Some(requested_ids.id),
@@ -431,7 +437,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         let entries = std::mem::take(&mut chunk.entries).into_iter();
         let retained = entries.map(|chunk_item| match chunk_item {
             ChunkItem::Requested(requested_ids) if results.next().flatten().is_some() => ChunkItem::Requested(requested_ids),
-            // What later attempts took, the loan tells.
+            // The loan records the amounts collected by later attempts.
             ChunkItem::Requested(requested_ids) if requested_ids.item.operation == Operation::Repay && is_collected => {
                 ChunkItem::Retry(requested_ids)
             }
@@ -447,7 +453,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         Ok(())
     }
 
-    /// Waits for the oldest command, and keeps what its items came to.
+    /// Waits for the oldest in-flight command and stores the outcomes of its items.
     fn settle_one(&mut self) -> Result<(), RunError> {
         let Some(InFlight { entries, pre_holds, sent }) = self.in_flight.pop_front() else { return Ok(()) };
         let mut held = match pre_holds {
@@ -487,12 +493,12 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         let rule = self.job.rules.collect;
         let is_settled = status.iso_status() == IsoStatus::Settled;
         if sent_item.item.amount == DUE {
-            // Where the account is empty behind it, only a part of what was due may have been there.
+            // If the account is now empty, it may have covered only part of the amount due.
             let is_open = is_insufficient_funds(status)
                 || (is_settled && self.books.available(sent_item.item.debit, sent_item.item.loan_id)? == Some(0));
             if self.pass == ItemPass::Execute && rule.allows_partial_or_retry() && is_open {
                 let outcome = self.collect(sent_item)?;
-                // What the first order took is the latest, unless more came since.
+                // The first attempt is the latest collection, unless more was collected since.
                 let first_is_latest = is_settled && outcome.timestamp.is_zero();
                 return Ok(if first_is_latest { Outcome { timestamp, ..outcome } } else { outcome });
             }
@@ -517,7 +523,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         Ok(Outcome { status, timestamp, moved: if is_settled { sent_item.item.amount } else { 0 } })
     }
 
-    /// What a repayment of whatever was due came to: the loan tells how much that was.
+    /// Returns the outcome of a repayment of the full amount due. The amount is read from the loan.
     fn due_repayment_outcome(&self, sent_item: &SentItem, status: ItemStatus, timestamp: Timestamp) -> Result<Outcome, RunError> {
         if status == ItemStatus::Loan(LoanStatus::AmountMustNotBeZero.number()) {
             return Ok(Outcome { status: ItemStatus::NothingDue, timestamp, moved: 0 });
@@ -532,14 +538,14 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
 
     fn tally(&mut self, ledger: u32, outcome: &Outcome) {
         let category = outcome.status.iso_status();
-        // A file that was cancelled stands behind what was done of it.
+        // The position of a cancelled file counts only the items that were processed.
         self.progress.position += u64::from(category != IsoStatus::Pending || !self.was_cancelled());
         match category {
             IsoStatus::Pending => {}
             IsoStatus::Settled | IsoStatus::Changed => self.progress.taken += 1,
             IsoStatus::Rejected => self.progress.refused += 1,
         }
-        // Of several currencies it is a control sum, as the file's own is.
+        // With several currencies this is a control sum, like the file's own.
         let moved = if self.job.entry.file.ledger.is_zero() {
             Sum::of(outcome.moved, ledger).unwrap_or_default().0
         } else {
@@ -548,7 +554,8 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         self.progress.taken_sum = Amount::new(self.progress.taken_sum.get().saturating_add(moved));
     }
 
-    /// Outcomes first, then the registry: it never knows more than is kept.
+    /// Syncs the outcomes and then reports to the registry, so that the registry is never ahead of durable
+    /// state.
     fn report(&mut self, next: Next) -> Result<(), RunError> {
         self.spool.sync()?;
         let command = BatchOrder::Report { key: self.job.entry.file.key, progress: self.progress, next };
@@ -583,8 +590,8 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         Ok(RunResult { state: self.state, progress: self.progress, next_on: self.next_due_on })
     }
 
-    /// Everything was reserved, or something could not be. What the registry heard first is what happens, whichever run
-    /// said it.
+    /// Decides whether to post or void after the reservation pass. The first decision to reach the registry
+    /// wins, whichever run sent it.
     fn decide(&mut self) -> Result<(), RunError> {
         self.spool.sync()?;
         if self.state.is_decided() || self.state.has_ended() {

@@ -1,32 +1,34 @@
-//! Items that share an end-to-end id, as payroll programs write them: `LOHN 10/2026` for all, told apart by their instructions' ids, or
-//! numbered anew in each block. Each is a payment of its own. What has the same id, instruction and block as an earlier item is that
-//! item once more, and is refused.
+//! Handles items that share an end-to-end id. Payroll programs often write one id such as `LOHN 10/2026` for
+//! all items and distinguish them by instruction id, or restart the numbering in each block. Each such item
+//! is a separate payment. An item with the same id, instruction and block as an earlier one is a duplicate
+//! and is rejected.
 //!
-//! The first item of an id keeps it in the books, as the only one did in releases before 0.3.0. **Limits.** Memory grows with the ids that
-//! stand in a file more than once.
+//! The first item with a given id uses it unchanged in the ledger, as the only accepted item did before
+//! release 0.3.0. **Limits.** Memory use grows with the number of ids that occur more than once in a file.
 
 use crate::item::{FileElement, Format, Item, ItemSource};
 use crate::item_hash::{hash, instruction, full_hash};
 use crate::reason::{FileError, ItemError, Reason};
 use std::collections::HashSet;
 
-/// What names an item beside its id: its instruction's id and its block's; empty where it has neither.
+/// Returns the qualifier that distinguishes items with the same id: the instruction id and the block id. It
+/// is empty if the item has neither.
 pub(crate) fn qualifier(item: &Item, block: &str) -> String {
     let instruction = instruction(item);
     if instruction.is_empty() && block.is_empty() { String::new() } else { format!("{instruction}\0{block}") }
 }
 
-/// Ids that stand in a file more than once, as hashes.
+/// Hashes of the ids that occur more than once in a file.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct SharedIds {
     /// End-to-end ids.
     pub(crate) names: HashSet<u64>,
-    /// Those that stand there with the same instruction and block; `None` where a file was taken by a release that paid only the first
-    /// item of an id.
+    /// The ids that also repeat with the same instruction and block. `None` if the file was accepted by a
+    /// release that paid only the first item with each id.
     pub(crate) duplicates: Option<HashSet<u64>>,
 }
 
-/// A source that says of each item whether an earlier one has its id.
+/// An item source that marks each item whose id was used by an earlier item.
 pub(crate) struct Disambiguator<S> {
     source: S,
     shared: SharedIds,

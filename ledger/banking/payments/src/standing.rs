@@ -1,12 +1,15 @@
-//! Standing instructions: given as the items of a file, and done on their days, each of which makes a payment file of its own.
+//! Standing instructions. They are created from the items of a file, and each date on which some are due
+//! produces its own payment file.
 //!
-//! What payers wrote about an instruction lies beside the books (`texts/given.rs`), and goes into the texts of each day's file.
+//! An instruction's remittance text is stored outside the ledger (`texts/given.rs`) and is copied into the
+//! texts of each day's file.
 //!
-//! First the register is told that the day begins, so that what falls on it stands; then its file is made of the register
-//! and entered like any other. Stopped in between, the same call makes the same file, here or on another machine.
+//! A day is first started in the registry, which fixes the set of instructions due on it. Its file is then
+//! generated from the registry and entered like any other. If interrupted between these steps, the same call
+//! generates the same file, on this or another machine.
 //!
-//! **Invariants.** One day, one message id, one content: an instruction is done once on each of its days. No day begins
-//! before the file of the one before is entered.
+//! **Invariants.** Each day has one message id and one content, so an instruction is executed exactly once on
+//! each of its dates. A day never starts before the previous day's file has been entered.
 
 use crate::ledger::PaymentLedger;
 use crate::values::{currency_code, money, format_id};
@@ -28,24 +31,24 @@ use std::collections::HashMap;
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Write};
 
-/// How the items of a file recur.
+/// The recurrence of a file's items.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Recurrence {
-    /// How often.
+    /// The interval between payments.
     pub every: Period,
-    /// The first day, where an item names none; else the day after the bank's.
+    /// The first date, for items that specify none. Defaults to the day after the business date.
     pub from: Option<Day>,
-    /// The last day; nothing is until they are cancelled.
+    /// The last date, or `None` to recur until cancelled.
     pub until: Option<Day>,
-    /// Who gives them.
+    /// The user who creates the instructions.
     pub by: String,
 }
 
-/// Takes the items of a file as standing instructions. One that a spreadsheet has given another spelling (`17` for `0017`) is the one
-/// that is known.
+/// Registers the items of a file as standing instructions. A name that a spreadsheet has reformatted (`17`
+/// for `0017`) is matched to the existing instruction.
 ///
 /// # Errors
-/// See [`RunFault`]; the same call goes on.
+/// See [`RunError`]. Repeating the call resumes the work.
 pub fn register(
     books: &dyn PaymentLedger,
     file_store: &FileStore,
@@ -90,7 +93,7 @@ pub fn register(
             summary.rejected.push((name.to_owned(), status.to_string()));
             continue;
         }
-        // Stopped before it had kept the texts, the same call goes on with them.
+        // If an earlier call was interrupted before storing the texts, this call stores them.
         let is_stored = status == BatchStatus::Exists && remittance_store.for_instruction(name).is_some();
         if item.texts.is_some() && !is_stored {
             text_writer.append(&element, format)?;
@@ -100,7 +103,8 @@ pub fn register(
     Ok(summary)
 }
 
-/// Whether two instructions pay the same to the same, from wherever and whenever.
+/// Returns whether two instructions pay the same payee or loan in the same currency, regardless of source
+/// account and dates.
 fn is_same_payment(one: &Instruction, other: &Instruction) -> bool {
     one.credit_account_id == other.credit_account_id
         && one.loan_id == other.loan_id
@@ -108,7 +112,7 @@ fn is_same_payment(one: &Instruction, other: &Instruction) -> bool {
         && one.cancelled_by.is_empty()
 }
 
-/// The instruction that an item is, or why it is none.
+/// Converts an item to an instruction, or returns the reason why it cannot be one.
 fn instruction(item: &Item, recurrence: &Recurrence, rules: &Rules, today: Day) -> Result<Instruction, String> {
     if let Some(error) = &item.error {
         return Err(error.to_string());
@@ -141,10 +145,11 @@ fn instruction(item: &Item, recurrence: &Recurrence, rules: &Rules, today: Day) 
     })
 }
 
-/// Enters the files of all days up to the bank's on which instructions fall, and tells the first such day behind it.
+/// Enters a file for each date with due instructions, up to the business date. Returns the next such date
+/// after it.
 ///
 /// # Errors
-/// See [`RunFault`]; the same call goes on.
+/// See [`RunError`]. Repeating the call resumes the work.
 pub fn enter_days(
     books: &dyn PaymentLedger,
     file_store: &FileStore,
@@ -164,7 +169,7 @@ pub fn enter_days(
     }
 }
 
-/// Makes a day's file and enters it, unless it lies here or is done.
+/// Generates and enters one day's file, unless it is already stored locally or has finished.
 fn enter(
     (books, file_store): (&dyn PaymentLedger, &FileStore),
     remittance_store: &mut RemittanceStore,
@@ -191,7 +196,7 @@ fn enter(
     };
     let inspection = file_store.store(books, &path, rules, &submission, &mut |_| {});
     std::fs::remove_file(&path).map_err(disk_error)?;
-    // No instruction was taken that asks for somebody's release, so the day's sum asks for none.
+    // No instruction that needs approval was accepted, so the day's total needs none either.
     let file = BatchFile { needs_release: false, ..inspection?.file };
     let mut texts = |item: &Item| -> Option<Texts> { Some(remittance_store.for_instruction(item.name()?)?.texts) };
     file_store.open_stored(&file)?.rewrite_texts(&mut texts)?;

@@ -1,33 +1,33 @@
-//! Who brings a payment file, and what was found in it.
+//! The submission of a payment file, and the result of validating it.
 
 use crate::check::CheckedFile;
 use fen_book::batches::BatchFile;
 use fen_terms::Day;
 
-/// Who brings a file, and when.
+/// The submitter of a file and the time of submission.
 #[derive(Clone, Debug)]
 pub struct Submission<'a> {
-    /// Who.
+    /// The submitting user.
     pub by: &'a str,
-    /// The file's name, where it tells none itself.
+    /// The message id to use if the file has none.
     pub message_id: Option<&'a str>,
-    /// The bank's day.
+    /// The business date.
     pub today: Day,
-    /// The calendar's day and its minute, in the bank's zone.
+    /// The calendar date and the minute of the day, in the bank's time zone.
     pub now: (Day, u16),
-    /// How many transfers the books link, all or none; see [`crate::books::Room`].
+    /// The maximum number of transfers in one atomic linked chain. See [`crate::books::BatchLimits`].
     pub chain_max: usize,
-    /// Whether only those payments are made that no earlier file has made.
+    /// Whether to make only the payments that no earlier file has made.
     pub only_new: bool,
 }
 
-/// What was found of a file, whether it is taken or not.
+/// The result of inspecting a file, whether or not it is accepted.
 #[derive(Clone, Debug)]
 pub struct FileInspection {
-    /// What it holds.
+    /// The validated contents.
     pub checked: CheckedFile,
-    /// How the registry is to know it.
+    /// The file's description for the registry.
     pub file: BatchFile,
-    /// The day on which books that know none yet begin with it.
+    /// The initial business date that the file sets, if the ledger has none yet.
     pub starts_on: Option<Day>,
 }

@@ -1,15 +1,18 @@
-//! What payers wrote: names, accounts as they came, and what a payment is for. Statements tell it; the books never have it.
+//! Remittance texts: the names, original account identifiers and purposes supplied by payers. They appear on
+//! statements but are never stored in the ledger.
 //!
-//! It is personal data, so it lies beside a file's outcomes in a store of its own, from which one payment's or all of it can be
-//! erased. History names a payment by an id that follows from the file's key and the payment's own id, by a hash: with the text gone,
-//! nothing leads back to it.
+//! The texts are personal data, so they are kept in a separate store next to a file's outcomes, from which
+//! one payment's texts or all of them can be erased. History identifies a payment by a hash of the file's key
+//! and the payment's own id, so an erased text cannot be recovered from it.
 //!
-//! `texts` begins with the number of its format, and has a record behind its length and its crc32c for each block and item, in the file's order. `texts.index` has runs of
-//! `RUN` entries each: the upper half of a payment's id, or of a name for the loan that is repaid, and where its record begins,
-//! sorted. So memory does not grow with the file and a payment is found in some short reads, whose statement lists many of a file in
-//! a row, in one.
+//! `texts` starts with its format version, followed by one record per block and item in file order, each
+//! prefixed with its length and crc32c. `texts.index` consists of sorted runs of `RUN_ENTRIES` entries. An
+//! entry holds the upper half of a payment's id (or of a key for the loan being repaid) and the record's
+//! offset. Memory use is therefore independent of file size. A lookup takes a few short reads, or a single
+//! read if a statement lists consecutive payments of one file.
 //!
-//! On a cluster every node keeps the same bytes, so that a statement is told alike from anywhere: see `texts/nodes.rs`.
+//! On a cluster every node stores the same bytes, so a statement is identical wherever it is requested: see
+//! `texts/nodes.rs`.
 
 mod instructions;
 mod nodes;
@@ -33,40 +36,41 @@ use crate::item::{Operation, FileElement, Format, Item, Party, Texts};
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
-/// Entries of a run of the index.
+/// The number of entries in one sorted run of the index.
 const RUN_ENTRIES: usize = 1 << 16;
 
-/// An entry's bytes.
+/// The size of an index entry, in bytes.
 const ENTRY_BYTES: usize = 16;
 
-/// No record is longer: the longest texts of a payment have some thousand characters.
+/// The maximum record size. The longest texts of a payment have a few thousand characters.
 const RECORD_BYTES_MAX: usize = 1 << 20;
 
 const BLOCK: u8 = 1;
 const ITEM: u8 = 2;
 
-/// The names of the store's two files in the folder of a payment file.
+/// The names of the store's two files in a payment file's directory.
 pub(crate) const FILE_NAMES: [&str; 2] = ["texts", "texts.index"];
 
-/// Stands in the folder of a file that pays loans out or repays them. Their postings don't tell the file that they came from.
+/// A marker file in the directory of a payment file that disburses or repays loans. Loan postings do not
+/// identify the file that they came from.
 pub(crate) const HAS_LOANS: &str = "loans";
 
-/// What was written about one payment.
+/// The remittance information of one payment.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct RemittanceInfo {
-    /// The message and its block, by their ids, as the party that made the file knows them.
+    /// The id of the message's block, as assigned by the party that created the file.
     pub block_id: String,
-    /// The payment's id from end to end.
+    /// The payment's end-to-end id.
     pub end_to_end_id: String,
     /// The instruction's id.
     pub instruction_id: String,
-    /// Names, accounts, and what it is for.
+    /// The names, accounts and purpose.
     pub texts: Texts,
-    /// Whether the payee made the file: it collects money.
+    /// Whether the payee created the file, which makes it a direct debit.
     pub is_collection: bool,
 }
 
-/// Writes the records down while a file is read.
+/// Writes text records while a payment file is being read.
 pub(crate) struct RecordWriter<W: Write> {
     out: BufWriter<W>,
     offset: u64,
@@ -134,7 +138,7 @@ impl<W: Write> RecordWriter<W> {
     }
 }
 
-/// A record as it lies there.
+/// A stored record.
 enum TextRecord {
     Block(RemittanceInfo),
     Item(ItemRecord),
@@ -142,13 +146,13 @@ enum TextRecord {
 
 /// The record of an item.
 struct ItemRecord {
-    /// Its place in the file.
+    /// The item's position in the file.
     position: u64,
-    /// Where the record of its block begins.
+    /// The offset of its block's record.
     block_offset: u64,
-    /// The loan that it repays; zero for any other item.
+    /// The loan that the item repays, or zero for any other item.
     loan: u128,
-    /// What names it beside its id, if an earlier item has that.
+    /// The qualifier that distinguishes the item from an earlier one with the same id.
     qualifier: Option<String>,
     info: RemittanceInfo,
 }
@@ -186,12 +190,13 @@ fn decode_record(bytes: &[u8]) -> Option<TextRecord> {
 }
 
 impl ItemRecord {
-    /// The id under which the books know its payment.
+    /// Returns the payment's id in the ledger.
     fn id(&self, file_ids: FileIds) -> u128 {
         self.id_with(file_ids, self.qualifier.as_deref())
     }
 
-    /// The id of the first payment of its file that has its end-to-end id: whoever names that means all of them.
+    /// Returns the id of the first payment in the file with this end-to-end id. That id refers to all
+    /// payments that share it.
     fn first_id(&self, file_ids: FileIds) -> u128 {
         self.id_with(file_ids, None)
     }
@@ -207,7 +212,8 @@ impl ItemRecord {
     }
 }
 
-/// By what the repayments of a loan are found in a file: what is collected in parts or later has other ids than its item.
+/// Returns the index key for a loan's repayments in a file. Partial and later collections have different ids
+/// from their item.
 fn loan_index_key(file_ids: FileIds, loan: u128) -> u128 {
     FileIds::derived(file_ids.key(), &format!("loan {loan}"))
 }
@@ -216,7 +222,7 @@ fn upper_half(id: u128) -> u64 {
     u64::try_from(id >> 64).unwrap_or_default()
 }
 
-/// Makes the index of a store that was written, once the file's key is known.
+/// Builds the index of a completed store, once the file's key is known.
 pub(crate) fn index(directory: &Path, file_ids: FileIds) -> io::Result<()> {
     let [texts, index] = FILE_NAMES.map(|name| directory.join(name));
     let texts = encrypted::open(&texts)?;
@@ -230,7 +236,7 @@ pub(crate) fn index(directory: &Path, file_ids: FileIds) -> io::Result<()> {
         let is_end = !try_read_exact(&mut texts, &mut header)?;
         while run.len() >= RUN_ENTRIES || (is_end && !run.is_empty()) {
             run.sort_unstable();
-            // An item has three entries at most: what is too many begins the next run.
+            // An item has at most three entries. Any excess starts the next run.
             let overflow = run.split_off(run.len().min(RUN_ENTRIES));
             for (key, offset) in std::mem::replace(&mut run, overflow) {
                 out.write_all(&key.to_le_bytes())?;
@@ -253,7 +259,7 @@ pub(crate) fn index(directory: &Path, file_ids: FileIds) -> io::Result<()> {
     index.finish()
 }
 
-/// Where the first record begins.
+/// Returns the offset of the first record.
 fn first_record_offset(from: &mut impl Read) -> io::Result<u64> {
     let (mut first, mut rest) = ([0; 8], [0; 8]);
     if !try_read_exact(from, &mut first)? || !format::TEXTS.has_header(first) {
@@ -266,7 +272,7 @@ fn first_record_offset(from: &mut impl Read) -> io::Result<u64> {
     Err(io::Error::other("what payers wrote was written by a newer release: install that"))
 }
 
-/// Fills the buffer; false where the file ends before it.
+/// Fills the buffer. Returns `false` if the file ends first.
 fn try_read_exact(file: &mut impl Read, buffer: &mut [u8]) -> io::Result<bool> {
     match file.read_exact(buffer) {
         Ok(()) => Ok(true),
@@ -325,7 +331,7 @@ mod tests {
         let second = search("rent", first.next);
         assert_eq!(first.payments.len(), second.payments.len());
         assert_eq!(second.payments[0].0, file_ids.item(&item(50), 0), "it goes on where the first page ended");
-        // A part that was collected on a later day leads to the item by loan and day.
+        // A part collected on a later day is matched to its item by loan and date.
         let part = FileIds::derived(file_ids.item(&repayment, 0), "2026-03-04 1");
         let day = |text| fen_terms::Day::parse(text).unwrap();
         let collected = |store: &mut Store, loan, on| store.find_collected(part, loan, day(on)).unwrap();

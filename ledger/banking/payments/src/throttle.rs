@@ -1,7 +1,8 @@
-//! How a file steps back while others pay: one thread reads it, it has fewer commands under way, and it leaves the processors and
-//! the books a third of the time.
+//! Throttles a file while other clients are paying: it is parsed on one thread, has fewer commands in flight,
+//! and leaves the CPUs and the ledger idle a third of the time.
 //!
-//! What others hand over is noticed by what the books count beside the file's own. Alone, a file goes as fast as it can.
+//! Other traffic is detected when the ledger's command count grows by more than the file's own commands.
+//! Without other traffic, a file runs at full speed.
 
 use crate::ledger::BatchLimits;
 use crate::item::{FileElement, Format, ItemSource};
@@ -11,17 +12,17 @@ use std::panic::resume_unwind;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// After a payment so lately, another one may follow.
+/// How long after another client's payment further payments are expected.
 const CONTENTION_WINDOW: Duration = Duration::from_millis(100);
-/// While others pay: one command is carried out, the next one is on its way.
+/// In-flight limit while throttled: one command executing and the next one queued.
 const SHARED_IN_FLIGHT_MAX: usize = 2;
-/// The longest rest between two commands.
+/// Maximum pause between two commands.
 const PAUSE_MAX: Duration = Duration::from_millis(20);
-/// So many pieces are read between two rests.
+/// Number of file elements read between two pauses.
 const ELEMENTS_PER_PAUSE: usize = 256;
 
-/// Works on a file where others pay on the same machine: on a thread of its own, which the processors take up when no payment waits for
-/// them.
+/// Runs work on a file on a separate low-priority thread, so that payments on the same machine get the CPUs
+/// first.
 pub fn run_at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     std::thread::scope(|scope| {
         let worker = scope.spawn(|| {
@@ -32,12 +33,12 @@ pub fn run_at_low_priority<T: Send>(work: impl FnOnce() -> T + Send) -> T {
     })
 }
 
-/// See the module's words. The commands are those that the books have had from anybody.
+/// Throttling state; see the module documentation. Command counts cover all of the ledger's clients.
 pub(crate) struct Throttle {
-    /// What the books had counted after the file's last command, and when that was.
+    /// The ledger's command count after the file's last command, and the time it was read.
     commands: u64,
     since: Instant,
-    /// When somebody else's command was noticed last.
+    /// When a command from another client was last observed.
     last_other_command: Option<Instant>,
 }
 
@@ -46,13 +47,13 @@ impl Throttle {
         Self { commands, since: Instant::now(), last_other_command: None }
     }
 
-    /// Before a command is sent: how many may be under way with it.
+    /// Returns the in-flight limit. Called before a command is sent.
     pub(crate) fn in_flight_max(&mut self, commands: u64, capacity: BatchLimits) -> usize {
         self.observe(commands);
         if self.is_shared() { SHARED_IN_FLIGHT_MAX } else { capacity.in_flight }
     }
 
-    /// After it: half as long as it took is left to others, if there are any.
+    /// Called after a command. If there is other traffic, pauses for half the time that the command took.
     pub(crate) fn pause(&mut self, commands: impl Fn() -> u64) {
         if self.is_shared() {
             std::thread::sleep((self.since.elapsed() / 2).min(PAUSE_MAX));
@@ -71,7 +72,7 @@ impl Throttle {
     }
 }
 
-/// A file that is read so before anything of it is sent.
+/// A throttled item source, for reading a file before any of it is sent.
 pub(crate) struct ThrottledSource<'a, S> {
     source: S,
     commands: &'a dyn Fn() -> u64,
@@ -105,7 +106,7 @@ impl<S: ItemSource> ItemSource for ThrottledSource<'_, S> {
 mod tests {
     use super::*;
 
-    /// How far this thread steps back; the name before it may hold spaces.
+    /// Returns this thread's nice value. The thread name that precedes it may contain spaces.
     #[cfg(target_os = "linux")]
     fn nice() -> i32 {
         let stat = std::fs::read_to_string("/proc/thread-self/stat").unwrap();

@@ -1,7 +1,7 @@
-//! Files that somebody has sent to be looked at, until they are submitted. They lie beside the payment files, and are kept as these are:
-//! encrypted, where the bank asked for that, and with the same modes.
+//! Files that were uploaded for review and are not yet submitted. They are stored next to the payment files
+//! and protected in the same way, with the same file modes and with encryption if the bank has enabled it.
 //!
-//! One is removed as soon as it was submitted or refused; one about which nobody decides, after [`KEPT_FOR`].
+//! An upload is removed as soon as it is submitted or rejected, or otherwise after [`RETENTION`].
 
 use crate::encrypted::{self, PaymentFilePart, UPLOADS};
 use std::fs::{self, File};
@@ -9,28 +9,28 @@ use std::io::{self, Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-/// What nobody submits in this time is removed: it can be sent again.
+/// The time after which an unsubmitted upload is removed. It can be uploaded again.
 pub const RETENTION: Duration = Duration::from_mins(30);
 
-/// See the module.
+/// The directory of uploads. See the module documentation.
 #[derive(Clone, Debug)]
 pub struct Uploads(PathBuf);
 
 impl Uploads {
-    /// Those beside the payment files of a folder.
+    /// Returns the uploads of a payment files directory.
     pub fn in_dir(files: &Path) -> Self {
         Self(files.join(UPLOADS))
     }
 
-    /// Where one lies, or would.
+    /// Returns the path of an upload, whether or not it exists.
     pub fn path(&self, name: u128) -> PathBuf {
         self.0.join(format!("{name:032x}"))
     }
 
-    /// Keeps a file under a name.
+    /// Stores an upload under a name.
     ///
     /// # Errors
-    /// It cannot be written, or the key cannot be read.
+    /// Returns an error if the file cannot be written or the key cannot be read.
     pub fn store(&self, name: u128, bytes: &[u8]) -> io::Result<PathBuf> {
         fs::create_dir_all(&self.0)?;
         let path = self.path(name);
@@ -39,16 +39,16 @@ impl Uploads {
         Ok(path)
     }
 
-    /// Removes one; nothing is wrong where it is gone already.
+    /// Removes an upload. Succeeds if it no longer exists.
     ///
     /// # Errors
-    /// The disk does not let go of it.
+    /// Returns an error if the file cannot be deleted.
     pub fn remove(&self, name: u128) -> io::Result<()> {
         let removed = fs::remove_file(self.path(name));
         removed.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
     }
 
-    /// Removes those about which nobody decided in time. What cannot be removed is tried again by the next call.
+    /// Removes expired uploads. Any that cannot be removed are retried by the next call.
     pub fn remove_expired(&self) {
         let is_expired = |path: &Path| {
             let modified = path.metadata().and_then(|metadata| metadata.modified());
@@ -61,13 +61,13 @@ impl Uploads {
     }
 }
 
-/// Opens a file as its sender wrote it, whether it lies here encrypted or comes from elsewhere.
+/// Opens a file for reading its original contents, whether it is an encrypted upload or an external file.
 ///
 /// # Errors
-/// It cannot be read, or there is no key.
+/// Returns an error if the file cannot be read or the key is missing.
 pub fn open(path: &Path) -> io::Result<Box<dyn Read>> {
     let file = File::open(path)?;
-    // A pipe cannot be looked into: it is read as it is.
+    // A pipe cannot be probed for encryption, so it is read as is.
     let is_encrypted = fen_encryption::chunked::is_encrypted(&file).unwrap_or(false);
     if is_encrypted { Ok(Box::new(encrypted::read(path)?)) } else { Ok(Box::new(file)) }
 }

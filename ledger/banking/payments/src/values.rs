@@ -1,4 +1,4 @@
-//! Figures and names as files write them: amounts into minor units, account names into ids.
+//! Parses the values in payment files: amounts into minor units, and account identifiers into ids.
 
 use crate::reason::{ItemError, Reason};
 use fen_tabular::{AmountFormat, AmountErrorKind, folded};
@@ -6,22 +6,24 @@ use fen_terms::Currency;
 use std::fmt::{self, Write as _};
 use uuid::Uuid;
 
-/// No amount has more digits (ISO 20022 allows 18); so the sum of as many items as a file can have fits.
+/// The maximum number of digits in an amount (ISO 20022 allows 18). It ensures that the sum of the largest
+/// possible file does not overflow.
 const DIGITS_MAX: usize = 18;
 
-/// Whether an amount is written with more digits than ISO 20022 allows, zeros at either end aside.
+/// Returns whether an amount has more digits than ISO 20022 allows, ignoring leading and trailing zeros.
 fn is_too_long(minor: u128) -> bool {
     let digits = minor.to_string();
     digits.trim_end_matches('0').len() > DIGITS_MAX || minor >= 10_u128.pow(20)
 }
 
-/// IBANs become ids under this namespace, the same in every file and bank.
+/// The namespace for deriving account ids from IBANs. It is the same for every file and bank.
 const IBAN_NAMESPACE: Uuid = Uuid::from_u128(0x6e3f_9a52_1f0b_5c4e_9d27_41b0_c8e5_7a13);
 
-/// A plain decimal, as an integer with so many decimals. More decimals than that are taken only if they are zeros.
+/// Parses a plain decimal as an integer scaled by `decimals` decimal places. Extra decimal places are
+/// accepted only if they are zeros.
 ///
 /// # Errors
-/// In words.
+/// Returns an error message if the text is not a valid amount.
 pub fn decimal(text: &str, decimals: u8) -> Result<u128, &'static str> {
     let (integer_part, fraction) = text.split_once('.').unwrap_or((text, ""));
     if integer_part.len() + fraction.len() > DIGITS_MAX + usize::from(decimals) || integer_part.is_empty() {
@@ -43,10 +45,10 @@ pub fn decimal(text: &str, decimals: u8) -> Result<u128, &'static str> {
     Ok(value * 10_u128.pow(u32::try_from(missing).unwrap_or(0)))
 }
 
-/// An amount of a currency in minor units.
+/// Parses an amount in a currency into minor units.
 ///
 /// # Errors
-/// AM01 for zero, AM12 for what is no amount.
+/// Returns AM01 for zero and AM12 for an invalid amount.
 pub(crate) fn amount(text: &str, currency: Currency) -> Result<u128, ItemError> {
     let minor = decimal(text, currency.decimals()).map_err(|message| {
         ItemError::new(Reason::AmountInvalid, format!("the amount '{}' {message}", excerpt(text)))
@@ -62,34 +64,34 @@ fn too_long(text: &str) -> ItemError {
     ItemError::new(Reason::AmountInvalid, message)
 }
 
-/// A sum over items of any currencies, as control sums have it: major units, with five decimals kept.
+/// A control sum over items in any currencies, in major units with five decimal places.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Sum(pub u128);
 
-/// Decimals of a [`Sum`]; no currency has more.
+/// The decimal places of a [`Sum`]. No currency has more.
 const SUM_DECIMALS: u8 = 5;
 
 impl Sum {
-    /// An amount of a currency.
+    /// Converts an amount in minor units of a currency.
     pub fn of(minor: u128, ledger: u32) -> Option<Self> {
         let decimals = Currency::from_number(ledger).map_or(0, Currency::decimals);
         let scale = 10_u128.checked_pow(u32::from(SUM_DECIMALS.checked_sub(decimals)?))?;
         minor.checked_mul(scale).map(Self)
     }
 
-    /// Reads a decimal.
+    /// Parses a decimal.
     pub fn parse(text: &str) -> Option<Self> {
         decimal(text, SUM_DECIMALS).ok().map(Self)
     }
 
-    /// The sum of two.
+    /// Adds two sums. Returns `None` on overflow.
     pub fn checked_add(self, other: Self) -> Option<Self> {
         self.0.checked_add(other.0).map(Self)
     }
 }
 
 impl fmt::Display for Sum {
-    /// With two decimals at least, and no more than it needs.
+    /// Formats with at least two decimal places and no further trailing zeros.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = format_decimal(self.0, SUM_DECIMALS);
         let length_min = text.len() - 3;
@@ -98,27 +100,28 @@ impl fmt::Display for Sum {
     }
 }
 
-/// The signs that stand in the amounts of a file, as far as that is known; else each amount is to tell them.
+/// The separators used in a file's amounts, if known. Otherwise they are inferred from each amount.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct AmountSeparators {
-    /// Before the decimals.
+    /// The decimal separator.
     pub(crate) decimal: Option<char>,
-    /// Between thousands.
+    /// The thousands separator.
     pub(crate) thousands: Option<char>,
 }
 
 impl AmountSeparators {
     fn form(self, decimals: u8, text: &str) -> AmountFormat {
-        // Three decimals behind a point are what a currency with three has; with a comma it may be either.
+        // In a currency with three decimal places, a point before three digits is the decimal separator. A
+        // comma is ambiguous.
         let inferred = (decimals == 3 && !text.contains(',')).then_some('.');
         let (decimal, thousands) = (self.decimal.or(inferred), self.thousands);
         AmountFormat { decimal, thousands, ..AmountFormat::of(decimals) }
     }
 
-    /// An amount as people, spreadsheets and programs write it, in minor units.
+    /// Parses an amount as written by users, spreadsheets or programs into minor units.
     ///
     /// # Errors
-    /// AM01 for zero, AM03 for another currency, AM12 for what is no amount or may be read in two ways.
+    /// Returns AM01 for zero, AM03 for a different currency, and AM12 for an invalid or ambiguous amount.
     pub(crate) fn amount(self, text: &str, currency: Currency) -> Result<u128, ItemError> {
         let form = AmountFormat { currency: Some(currency.code()), ..self.form(currency.decimals(), text) };
         let minor = form.read(text).map_err(|error| {
@@ -137,14 +140,14 @@ impl AmountSeparators {
         }
     }
 
-    /// A sum of amounts of any currencies.
+    /// Parses a sum of amounts in any currencies.
     pub(crate) fn sum(self, text: &str) -> Option<Sum> {
         let minor = self.form(SUM_DECIMALS, text).read(text).ok()?;
         u128::try_from(minor).ok().map(Sum)
     }
 }
 
-/// An integer with so many decimals as a decimal.
+/// Formats a scaled integer as a decimal with `decimals` decimal places.
 pub fn format_decimal(value: u128, decimals: u8) -> String {
     let decimals = usize::from(decimals);
     let digits = format!("{value:0>width$}", width = decimals + 1);
@@ -152,30 +155,32 @@ pub fn format_decimal(value: u128, decimals: u8) -> String {
     if fraction.is_empty() { integer_part.to_owned() } else { format!("{integer_part}.{fraction}") }
 }
 
-/// Minor units of a ledger's currency in major units; the bare number where the ledger is no currency.
+/// Formats minor units of a ledger's currency in major units. Prints the plain integer if the ledger is not a
+/// currency.
 pub fn money(minor: u128, ledger: u32) -> String {
     format_decimal(minor, Currency::from_number(ledger).map_or(0, Currency::decimals))
 }
 
-/// The letters of a ledger's currency; `XXX` (no currency) for an asset of the bank's own.
+/// Returns the alphabetic code of a ledger's currency, or `XXX` (no currency) for a bank-defined asset.
 pub fn currency_code(ledger: u32) -> &'static str {
     Currency::from_number(ledger).map_or("XXX", Currency::code)
 }
 
-/// A currency by its letters.
+/// Looks up a currency by its alphabetic code.
 ///
 /// # Errors
-/// AM03.
+/// Returns AM03 if the currency is unknown.
 pub(crate) fn currency(code: &str) -> Result<Currency, ItemError> {
     Currency::from_code(code).ok_or_else(|| {
         ItemError::new(Reason::CurrencyNotAllowed, format!("'{}' is not a currency of ISO 4217", excerpt(code)))
     })
 }
 
-/// A currency as people write it in a column: by its letters, or `RMB`, as every Chinese list has it.
+/// Parses a currency as users enter it in a column: its code, or an alias such as `RMB`, which is usual in
+/// Chinese lists.
 ///
 /// # Errors
-/// AM03.
+/// Returns AM03 if the currency is unknown.
 pub(crate) fn lenient_currency(text: &str) -> Result<Currency, ItemError> {
     let code = folded(text).to_uppercase();
     currency(match code.as_str() {
@@ -186,7 +191,7 @@ pub(crate) fn lenient_currency(text: &str) -> Result<Currency, ItemError> {
     })
 }
 
-/// An id: decimal digits, `0x` and hexadecimal digits, or a UUID.
+/// Parses an id: decimal digits, `0x` followed by hexadecimal digits, or a UUID.
 pub fn id(text: &str) -> Option<u128> {
     if let Some(hex) = text.strip_prefix("0x") {
         return u128::from_str_radix(hex, 16).ok().filter(|_| !hex.starts_with('+'));
@@ -197,10 +202,11 @@ pub fn id(text: &str) -> Option<u128> {
     if text.len() == 36 { Uuid::parse_str(text).ok().map(|id| id.as_u128()) } else { None }
 }
 
-/// The id of the account that an IBAN names; the same wherever Fen runs, so accounts can be opened by it.
+/// Returns the account id for an IBAN. The id is the same in every Fen installation, so accounts can be
+/// opened with it.
 ///
 /// # Errors
-/// AC01, where it is no IBAN.
+/// Returns AC01 if the text is not a valid IBAN.
 pub fn iban_account(text: &str) -> Result<u128, ItemError> {
     let invalid =
         |message: &str| Err(ItemError::new(Reason::AccountIncorrect, format!("'{}' {message}", excerpt(text))));
@@ -224,8 +230,8 @@ pub fn iban_account(text: &str) -> Result<u128, ItemError> {
     Ok(Uuid::new_v5(&IBAN_NAMESPACE, text.as_bytes()).as_u128())
 }
 
-/// The id of the account of an IBAN however it was typed, copied or saved: in small letters, with any spaces or hyphens between its groups,
-/// behind the word IBAN; `None` where it is none.
+/// Returns the account id for a loosely formatted IBAN: in lower case, with any spaces or hyphens between
+/// groups, or prefixed with the word IBAN. Returns `None` if it is not valid.
 pub fn lenient_iban(text: &str) -> Option<u128> {
     let normalized: String =
         text.chars().filter(|character| !is_iban_separator(*character)).collect::<String>().to_ascii_uppercase();
@@ -233,22 +239,23 @@ pub fn lenient_iban(text: &str) -> Option<u128> {
     iban_account(number).ok()
 }
 
-/// What may stand between the groups of an IBAN.
+/// Returns whether a character may separate the groups of an IBAN.
 fn is_iban_separator(character: char) -> bool {
     character.is_whitespace()
         || matches!(character, '-' | '\'' | '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2010}'..='\u{2015}' | '\u{2060}' | '\u{feff}')
 }
 
-/// Ids below this are numbers that a bank has given, such as accounts of 19 digits; what hashes and UUIDs come to is larger.
+/// Ids below this limit are numbers assigned by a bank, such as 19-digit account numbers. Hashes and UUIDs
+/// are larger.
 const ASSIGNED_ID_LIMIT: u128 = 10_u128.pow(30);
 
-/// An id as files and reports show it: numbers that a bank has given in decimal, UUIDs and the like as 32 hexadecimal digits, so that
-/// both fit the 34 characters that ISO 20022 gives an account.
+/// Formats an id for files and reports: bank-assigned numbers in decimal, and UUIDs and similar as 32
+/// hexadecimal digits. Both fit the 34 characters that ISO 20022 allows for an account.
 pub fn format_id(id: u128) -> String {
     if id < ASSIGNED_ID_LIMIT { id.to_string() } else { format!("0x{id:032x}") }
 }
 
-/// What a client wrote, short enough for a sentence.
+/// Truncates and escapes client input for use in a message.
 pub(crate) fn excerpt(text: &str) -> String {
     let mut out = String::new();
     for (count, character) in text.chars().enumerate() {

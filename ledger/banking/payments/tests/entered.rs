@@ -1,4 +1,4 @@
-//! What is paid of a file is what the registry was told when it was entered.
+//! Tests that a file is paid only if it matches what was declared to the registry when it was entered.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -17,7 +17,7 @@ const WAGES: &str = r#"{"message_id": "WAGES"}
 {"id": "b", "act": "transfer", "debit_account": 1, "credit_account": 2, "amount": "600.00", "currency": "CNY"}
 "#;
 
-/// Books with two accounts, and the file in a folder.
+/// A ledger with two accounts, and a directory for the payment file.
 struct Bank {
     ledger: Ledger,
     directory: tempfile::TempDir,
@@ -37,7 +37,7 @@ impl Bank {
         ConnectedLedger(&self.ledger)
     }
 
-    /// Lays the file down and enters it as somebody states it.
+    /// Stores the file and enters it in the registry, with its declared totals modified by a closure.
     fn enter(&self, declare: impl Fn(&mut BatchFile)) -> (StoredFile, BatchEntry) {
         let path = self.directory.path().join("wages.ndjson");
         fs::write(&path, WAGES).unwrap();
@@ -57,7 +57,7 @@ impl Bank {
         (file_store.find(&entry).unwrap(), *entry)
     }
 
-    /// What was paid once the file was carried out, and how that ended.
+    /// Executes the file. Returns the amount paid and the result of the run.
     fn pay(&self, (stored, entry): &(StoredFile, BatchEntry)) -> (u128, Result<BatchState, String>) {
         let result = stored.execute(&self.connected(), entry, self.today, &mut |_| {});
         let connection: &dyn Connection = &self.ledger;

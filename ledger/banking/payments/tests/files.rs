@@ -1,4 +1,5 @@
-//! Files of every form: what is read, what is refused and why, and that no bytes at all bring a reader down.
+//! Tests of all file formats: what is accepted, what is rejected and why, and that no input makes a parser
+//! panic.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -40,7 +41,7 @@ fn rejection(text: &str) -> FileError {
     validate(text).unwrap_err()
 }
 
-/// A transfer with a loan, its amount and the rest of its block as they are given.
+/// Builds a loan disbursement item with the given id and amount.
 fn transfer(id: &str, amount: &str) -> String {
     format!(
         "<CdtTrfTxInf><PmtId><InstrId>I-{id}</InstrId><EndToEndId>{id}</EndToEndId></PmtId>\
@@ -85,7 +86,7 @@ fn credit_transfer_is_parsed_with_loan_details() {
     assert_eq!((item.end_to_end_id.as_str(), item.instruction_id.as_str()), ("a", "I-a"));
 }
 
-/// What most banks still send: the versions of 2009.
+/// The 2009 message versions, which most banks still send.
 #[test]
 fn oldest_message_versions_parse_identically() {
     let first = plain()
@@ -150,7 +151,7 @@ fn count_and_control_sum_must_match() {
     assert_eq!(rejection("").reason, Reason::FormatInvalid);
 }
 
-/// An amount to be exchanged, which the control sum counts as it stands there.
+/// An amount that requires currency exchange. The control sum includes it as written.
 const EQUIVALENT: &str = "<EqvtAmt><Amt Ccy=\"KWD\">1.001</Amt><CcyOfTrf>CNY</CcyOfTrf></EqvtAmt>";
 
 #[test]

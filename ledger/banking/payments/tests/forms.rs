@@ -1,5 +1,6 @@
-//! Files and rules as people, Windows and spreadsheets save them again: each gives the same payments as the clean one, or says what
-//! is wrong. A payment of another amount or to another account is the one thing that must not come out.
+//! Files and rules that were re-saved by users, Windows or spreadsheets. Each variant must yield the same
+//! payments as the original or a clear error. It must never yield a payment with a different amount or
+//! account.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -33,12 +34,12 @@ fn utf_16(text: &str) -> Vec<u8> {
     std::iter::once(0xfeff).chain(text.encode_utf16()).flat_map(u16::to_le_bytes).collect()
 }
 
-/// Western Europe on Windows, as far as these texts go.
+/// Encodes text as Windows-1252. Sufficient only for the characters in these tests.
 fn windows_1252(text: &str) -> Vec<u8> {
     text.chars().map(|character| u8::try_from(character).unwrap()).collect()
 }
 
-/// Decimal commas and points between thousands, in cells behind semicolons.
+/// Returns the CSV with semicolon delimiters, decimal commas and points as thousands separators.
 fn european() -> String {
     CSV.replace(',', ";")
         .replace("\"Invoice 7; part\"", "Invoice 7, part")
@@ -115,7 +116,7 @@ fn ambiguous_values_are_rejected_with_a_reason() {
     assert!(
         error.message.contains("'02/03/2026' may begin with the day") && error.help.unwrap().contains("dates =")
     );
-    // A spreadsheet adds up account numbers, too.
+    // A spreadsheet's total row also sums the account numbers.
     let total = format!("{CSV}Total,transfer,2,2003,3234.50,CNY,,\n");
     assert!(errors(&total)[0].contains("calls itself a total"), "{:?}", errors(&total));
     let total_error = items(format!("{CSV}Total,,,,3234.60,,,\n").as_bytes(), "").unwrap_err();

@@ -1,8 +1,8 @@
-//! Amounts as banks, people and spreadsheets write them, into whole minor units: `1 234,50`, `-0.10`, `12.00-`,
-//! `(7.25)`, `CHF 1'234.50`, `１，２３４．５０元`.
+//! Parses amounts as written by banks, users and spreadsheets into integer minor units: `1 234,50`, `-0.10`,
+//! `12.00-`, `(7.25)`, `CHF 1'234.50`, `１，２３４．５０元`.
 //!
-//! **Invariants.** Nothing is rounded. A text with two readings is refused, whichever is the likelier: `1.250` is one
-//! and a quarter to some and a thousand and a quarter of one to others.
+//! **Invariants.** Nothing is rounded. Ambiguous text is rejected even if one interpretation is more likely:
+//! `1.250` means 1.25 in some locales and 1,250 in others.
 
 mod affix;
 mod number;
@@ -13,46 +13,48 @@ pub use separators::{Separators, SeparatorDetector};
 use affix::Affixes;
 use number::ParsedNumber;
 
-/// No amount is larger, so that the sum of as many rows as a file can have stays within an `i128`.
+/// The largest amount, chosen so that the sum over the maximum number of rows in a file fits in an `i128`.
 const MINOR_MAX: i128 = 10_i128.pow(27);
 
-/// How the amounts of a column are written.
+/// The format of the amounts in a column.
 ///
-/// | text | stated | minor units of a currency with two decimals |
+/// | text | settings | minor units of a currency with two decimals |
 /// |---|---|---|
-/// | `1,234.50` | nothing | 123450 |
-/// | `1.250` | nothing, or `decimal: Some('.')` | refused: it may be grouped |
+/// | `1,234.50` | none | 123450 |
+/// | `1.250` | none, or `decimal: Some('.')` | rejected: the point may be a thousands separator |
 /// | `1.250` | `decimal: Some(','), thousands: Some('.')` | 125000 |
-/// | `1234.56` | `thousands: Some('.')` | refused: a thousands point must stand before three digits |
-/// | `12.3400` | nothing | 1234 |
-/// | `12.345` | nothing | refused |
+/// | `1234.56` | `thousands: Some('.')` | rejected: a thousands point must be followed by three digits |
+/// | `12.3400` | none | 1234 |
+/// | `12.345` | none | rejected |
 /// | `7.25 DR` | `marks: true` | -725 |
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AmountFormat {
-    /// How many digits the minor unit of the currency has.
+    /// The currency's number of decimal places.
     pub decimals: u8,
-    /// What stands before them, `.` or `,`; `None` where each text is to tell it.
+    /// The decimal separator, `.` or `,`; `None` to infer it from each value.
     pub decimal: Option<char>,
-    /// What stands between thousands. Spaces and apostrophes may do so anyway, and so may a point or a comma that can
-    /// be nothing else.
+    /// The thousands separator. Spaces and apostrophes are always accepted, as is a point or comma that is
+    /// unambiguous.
     pub thousands: Option<char>,
-    /// Whether `CR` and `DR` behind an amount tell its direction, credit being positive; else they are refused.
+    /// Whether a trailing `CR` or `DR` gives the sign, with credit positive. If `false`, such amounts are
+    /// rejected.
     pub marks: bool,
-    /// The ISO 4217 letters of the currency: an amount that names another is refused. `None` where any may stand.
+    /// The ISO 4217 alphabetic code of the currency. An amount in another currency is rejected. `None`
+    /// accepts any currency.
     pub currency: Option<&'static str>,
 }
 
 impl AmountFormat {
-    /// A currency with so many decimals, and nothing else stated.
+    /// Creates a format with this many decimal places and no other settings.
     pub const fn of(decimals: u8) -> Self {
         Self { decimals, decimal: None, thousands: None, marks: false, currency: None }
     }
 
-    /// The amount in minor units: the text is negative where it has a minus before or behind it, stands in
+    /// Parses an amount into minor units. It is negative if it has a leading or trailing minus, is in
     /// parentheses, or is marked as a debit.
     ///
     /// # Errors
-    /// Where the text is no amount, has more than one reading, or cannot be told exactly.
+    /// Returns an error if the text is not an amount, is ambiguous, or cannot be represented exactly.
     pub fn read(&self, text: &str) -> Result<i128, AmountError> {
         self.read_parts(text).map_err(|kind| AmountError { text: excerpt(text), kind })
     }
@@ -70,7 +72,7 @@ impl AmountFormat {
         Ok(if affixes.is_negative()? { -minor } else { minor })
     }
 
-    /// Minor units as this form writes them, with the thousands sign that it states.
+    /// Formats minor units with the configured thousands separator.
     pub fn write_grouped(&self, minor: i128) -> String {
         let plain = self.write(minor);
         let Some(thousands) = self.thousands else { return plain };
@@ -88,7 +90,7 @@ impl AmountFormat {
         out + fraction
     }
 
-    /// Minor units as this form writes them without thousands signs; with a point where no decimal sign is stated.
+    /// Formats minor units without thousands separators. The decimal separator defaults to a point.
     pub fn write(&self, minor: i128) -> String {
         let sign = if minor < 0 { "-" } else { "" };
         let decimals = usize::from(self.decimals);
@@ -99,63 +101,63 @@ impl AmountFormat {
     }
 }
 
-/// A text that is no amount, or not surely one.
+/// An invalid or ambiguous amount.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("invalid amount '{text}': {kind}")]
 pub struct AmountError {
-    /// What was read, cut where it is long.
+    /// The input, truncated if it is long.
     pub text: String,
-    /// What is wrong with it.
+    /// The kind of error.
     pub kind: AmountErrorKind,
 }
 
 impl AmountError {
-    /// What to do about it, as a sentence without a full stop.
+    /// Returns a suggested fix, as a sentence without a final period.
     pub fn help(&self) -> &'static str {
         self.kind.help()
     }
 }
 
-/// Why a text is no amount.
+/// The reason why an amount could not be parsed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum AmountErrorKind {
-    /// Nothing but spaces.
+    /// The text is empty or only whitespace.
     #[error("it is empty")]
     Empty,
-    /// Something that no amount has.
+    /// The text contains something that is not valid in an amount.
     #[error("it is not a number")]
     NotANumber,
-    /// `1.23E+05`: a spreadsheet has cut digits off.
+    /// Scientific notation such as `1.23E+05`: a spreadsheet has dropped digits.
     #[error("a spreadsheet has shortened it")]
     Scientific,
     /// More than one sign, or a sign in the middle.
     #[error("it has more than one sign")]
     MultipleSigns,
-    /// `CR` or `DR` where nobody said that they count.
+    /// The amount has a `CR` or `DR` marker, but markers are not enabled.
     #[error("CR or DR stands beside it, and whether they tell the direction is not stated")]
     UnexpectedMarker,
-    /// Another currency stands beside it.
+    /// The amount specifies a different currency.
     #[error("it is in another currency")]
     OtherCurrency,
-    /// A grouping sign that does not stand before three digits.
+    /// A thousands separator is not followed by three digits.
     #[error("a thousands {0} must stand before three digits")]
     Grouping(SeparatorName),
-    /// The decimal sign comes twice, or before a thousands sign.
+    /// The decimal separator occurs twice, or before a thousands separator.
     #[error("it has a decimal {0} in a place where none can be")]
     MisplacedDecimalSeparator(SeparatorName),
-    /// Thousands to one reader, decimals to another.
+    /// The separator could be either a thousands or a decimal separator.
     #[error("the {0} may stand before thousands or before decimals")]
     Ambiguous(SeparatorName),
-    /// Decimals that the currency does not have, and not only zeros.
+    /// The amount has non-zero digits beyond the currency's decimal places.
     #[error("it has more decimals than its currency, and nothing is rounded")]
     TooManyDecimals,
-    /// Beyond 10^27 minor units.
+    /// The amount exceeds 10^27 minor units.
     #[error("it is too large")]
     TooLarge,
 }
 
 impl AmountErrorKind {
-    /// What to do about it, as a sentence without a full stop.
+    /// Returns a suggested fix, as a sentence without a final period.
     pub fn help(self) -> &'static str {
         match self {
             Self::Empty | Self::NotANumber => "write a number such as 1234.50",
@@ -175,7 +177,7 @@ impl AmountErrorKind {
     }
 }
 
-/// A decimal or thousands sign, by its name.
+/// A decimal or thousands separator that is displayed by name.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SeparatorName(char);
 
@@ -191,7 +193,7 @@ impl std::fmt::Display for SeparatorName {
     }
 }
 
-/// What stands in the file, short enough for a sentence.
+/// Truncates input for use in an error message.
 fn excerpt(text: &str) -> String {
     let mut excerpt: String = text.trim().chars().take(40).collect();
     if text.trim().chars().nth(40).is_some() {
@@ -371,7 +373,8 @@ mod tests {
 
         #[test]
         fn amounts_have_at_most_one_interpretation(text in "[-(]?[0-9]{1,4}([.,' ][0-9]{1,4}){0,3}[-)]?") {
-            // Whatever is read with nothing stated is read alike, or refused, with the right signs stated.
+            // Text that parses without settings must either parse to the same value or be rejected when
+            // separators are configured.
             if let Ok(minor) = INFERRED.read(&text) {
                 for format in [POINT, COMMA, AmountFormat { thousands: Some(','), ..POINT }] {
                     if let Ok(other) = format.read(&text) {

@@ -1,6 +1,6 @@
-//! Texts that people write by hand, such as settings in TOML, read whole and as they were saved.
+//! Reads hand-written text files, such as TOML settings, in full and in whichever form they were saved.
 //!
-//! What a parser says of a sign that looks like another is of little use to the person who typed it; here that sign is named.
+//! A parser's error about a look-alike character rarely helps the user, so this module names the character.
 
 use crate::text::{EncodingError, TextEncoding, TextReader};
 use serde::de::DeserializeOwned;
@@ -8,23 +8,23 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-/// The text of a file, as [`read_document`] reads it.
+/// Reads the text of a file with [`read_document`].
 ///
 /// # Errors
-/// Where the file cannot be read, or is no text; the error says what to do about that.
+/// Returns an error if the file cannot be read or is not text. The error suggests a fix.
 pub fn read_document_file(path: &Path) -> io::Result<String> {
     read_document(File::open(path)?)
 }
 
-/// A whole text in UTF-8 or UTF-16, with or without a mark, and with any line ends.
+/// Reads an entire text in UTF-8 or UTF-16, with or without a byte order mark and with any line endings.
 ///
 /// # Errors
-/// Where it cannot be read, or is in another encoding: which, nobody can be sure of.
+/// Returns an error if reading fails or the text has another encoding, which cannot be detected reliably.
 pub fn read_document(reader: impl Read) -> io::Result<String> {
     let mut text = String::new();
     TextReader::new(reader, None).read_to_string(&mut text).map_err(|error| {
         let Some(error) = EncodingError::of(&error) else { return error };
-        // A byte that belongs to no letter does not make another encoding of it.
+        // A stray invalid byte indicates corruption rather than another encoding.
         let is_corrupt = error.likely == TextEncoding::UTF_8;
         let likely =
             if is_corrupt { "it is damaged".to_owned() } else { format!("it looks like {}", error.likely) };
@@ -32,14 +32,14 @@ pub fn read_document(reader: impl Read) -> io::Result<String> {
         let message = format!("line {line}: the text is not UTF-8 ({likely}); save the file as UTF-8");
         io::Error::new(io::ErrorKind::InvalidData, message)
     })?;
-    // Old programs end lines so, and no format that is read here does.
+    // Old programs end lines with a lone CR, which no format read here supports.
     Ok(if text.contains('\r') && !text.contains('\n') { text.replace('\r', "\n") } else { text })
 }
 
-/// Settings in TOML.
+/// Parses TOML settings.
 ///
 /// # Errors
-/// What the parser says, with the line; and the sign that was typed for another, if there is one.
+/// Returns the parser's message with the line number, and names any look-alike character on that line.
 pub fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     toml::from_str(text).map_err(|error: toml::de::Error| {
         let message = error.to_string().trim_end().to_owned();
@@ -48,8 +48,8 @@ pub fn from_toml<T: DeserializeOwned>(text: &str) -> Result<T, String> {
     })
 }
 
-/// A sentence about a sign that looks like one of the format's own, on the line in which a parser stopped; `at` is the
-/// byte where it did.
+/// Describes a look-alike character on the line where a parser stopped. `offset` is the byte offset of the
+/// error.
 pub fn confusable_hint(text: &str, offset: usize) -> Option<String> {
     let offset = (0..=offset.min(text.len())).rev().find(|offset| text.is_char_boundary(*offset))?;
     let line_start = text[..offset].rfind('\n').map_or(0, |newline| newline + 1);
@@ -61,7 +61,7 @@ pub fn confusable_hint(text: &str, offset: usize) -> Option<String> {
     Some(format!("there is {description} (U+{:04X}) in this line: type it plainly", u32::from(character)))
 }
 
-/// What a sign is that is taken for another.
+/// Describes a character that is easily mistaken for another.
 fn describe_confusable(character: char) -> Option<&'static str> {
     Some(match character {
         '\u{201c}'..='\u{201f}' | '\u{2018}'..='\u{201b}' | '\u{ab}' | '\u{bb}' => "a typographic quote",

@@ -1,15 +1,16 @@
-//! Tables as banks, people and spreadsheets save them: bytes into text, amounts into minor units, rows under a header.
+//! Reads tables as saved by banks, users and spreadsheets: decodes bytes to text, parses amounts into minor
+//! units, and reads rows under a header.
 //!
 //! | need | use |
 //! |---|---|
-//! | text of any encoding, as UTF-8 | [`TextReader`], a [`std::io::Read`] over another |
-//! | an amount as an integer of minor units | [`AmountForm::read`] |
-//! | the decimal sign of a file that does not state it | [`SignsSeen`] |
-//! | rows of a CSV, whatever stands above and between them | [`Table`] |
-//! | text from outside in a CSV that people open | [`as_text_cell`] |
-//! | whether two names are the same to a person | [`same_name`], [`folded`] |
-//! | a text from which a lasting id is made | [`tidy`], [`plain_number`], [`without_zeros`], [`is_shortened`] |
-//! | settings and other texts that people write | [`read_document`], [`from_toml`], [`odd_sign`] |
+//! | decode text in any encoding to UTF-8 | [`TextReader`], a [`std::io::Read`] adapter |
+//! | parse an amount into integer minor units | [`AmountFormat::read`] |
+//! | detect a file's decimal separator | [`SeparatorDetector`] |
+//! | read CSV rows, skipping titles and other lines around them | [`Table`] |
+//! | escape untrusted text for a CSV opened in a spreadsheet | [`as_text_cell`] |
+//! | compare names as a user would | [`same_name`], [`folded`] |
+//! | normalise text before deriving a stable id from it | [`tidy`], [`plain_number`], [`strip_leading_zeros`], [`is_scientific_notation`] |
+//! | read settings and other hand-written text | [`read_document`], [`from_toml`], [`confusable_hint`] |
 //!
 //! ```
 //! use fen_tabular::{AmountForm, Table, TableForm};
@@ -25,10 +26,10 @@
 //! assert!(table.next_row().unwrap().is_none());
 //! ```
 //!
-//! **Invariants.** Nothing is rounded and nothing is guessed where two readings are possible: such a value is refused
-//! with its text, the cause and the fix. Memory does not grow with the file. Line numbers are those of an editor.
+//! **Invariants.** Nothing is rounded or guessed: an ambiguous value is rejected with its text, the cause and
+//! the fix. Memory use is independent of file size. Line numbers match those of a text editor.
 //!
-//! **Deliberately absent.** Ledgers, currencies, dates: this crate depends on nothing else of Fen.
+//! **Out of scope.** Ledgers, currencies and dates: this crate depends on no other Fen crate.
 
 mod amount;
 mod document;

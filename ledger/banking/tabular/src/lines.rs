@@ -1,13 +1,15 @@
-//! Which line of the file a record begins in, and how long it may get.
+//! Tracks the line on which each record starts, and limits the length of a record.
 //!
-//! The CSV reader counts the line feeds that it has passed, and passes that of a `\r\n`, and empty lines, only with the
-//! record behind them. Here every line that has something in it is noted as the reader takes it in.
+//! The CSV reader counts only the line feeds it has consumed, and it consumes the line feed of a `\r\n` and
+//! empty lines together with the following record. This module therefore records every non-empty line as the
+//! reader receives it.
 
 use memchr::memchr2;
 use std::collections::VecDeque;
 use std::io::{self, Read};
 
-/// Counts line ends as editors do: `\n`, `\r\n`, `\r` alone, and the `\r\r\n` of text that was converted twice.
+/// Counts line endings as editors do: `\n`, `\r\n`, a lone `\r`, and the `\r\r\n` of text that was converted
+/// twice.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct LineCount {
     line: u64,
@@ -15,12 +17,12 @@ pub(crate) struct LineCount {
 }
 
 impl LineCount {
-    /// At the beginning of this line, counted from 1.
+    /// Starts counting at the beginning of this 1-based line.
     pub(crate) fn at(line: u64) -> Self {
         Self { line, carriage_returns: 0 }
     }
 
-    /// The line of the next byte, which must be no line end.
+    /// Returns the line of the next byte, which must not be a line ending.
     fn current_line(&mut self) -> u64 {
         self.line += std::mem::take(&mut self.carriage_returns);
         self.line
@@ -35,7 +37,7 @@ impl LineCount {
         }
     }
 
-    /// The line on which a text that begins here ends.
+    /// Advances over `text` and returns the line on which it ends.
     pub(crate) fn advance(&mut self, mut text: &[u8]) -> u64 {
         while let Some(index) = memchr2(b'\n', b'\r', text) {
             if index > 0 {
@@ -48,25 +50,25 @@ impl LineCount {
     }
 }
 
-/// The reader's buffer is this large, so a fault is found at most so many bytes late.
+/// The size of the reader's buffer. An error is detected at most this many bytes late.
 pub(crate) const BUFFER_BYTES: usize = 64 << 10;
 
-/// More than a row may have came without an end of it.
+/// A row exceeded the maximum length.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("a row is longer than {0} bytes")]
 pub(crate) struct RowTooLong(pub(crate) usize);
 
-/// Reads through, and notes where lines begin.
+/// A reader adapter that records where lines start.
 pub(crate) struct CountedLines<R> {
     reader: R,
     count: LineCount,
-    /// Offset and number of each line begun and not yet asked for; lines without anything in them are left out.
+    /// The offset and number of each non-empty line that has started and has not been looked up yet.
     line_starts: VecDeque<(u64, u64)>,
     offset: u64,
     is_between_lines: bool,
     since_record: usize,
     row_bytes_max: usize,
-    /// The text from the record on that came out last.
+    /// The text from the start of the most recently returned record.
     retained: Vec<u8>,
     retained_offset: u64,
     record_offset: u64,
@@ -88,12 +90,12 @@ impl<R> CountedLines<R> {
         }
     }
 
-    /// What is read.
+    /// Returns the underlying reader.
     pub(crate) fn reader(&self) -> &R {
         &self.reader
     }
 
-    /// A record came out that was begun at this offset: the line on which its first cell stands.
+    /// Marks the record that started at `offset` as returned, and returns the line of its first cell.
     pub(crate) fn line_of_record(&mut self, offset: u64) -> u64 {
         (self.since_record, self.record_offset) = (0, offset);
         while self.line_starts.front().is_some_and(|(start, _)| *start < offset) {
@@ -102,7 +104,7 @@ impl<R> CountedLines<R> {
         self.line_starts.front().map_or(self.count.line, |(_, line)| *line)
     }
 
-    /// The text between two offsets, of which the first is that of the record that came out last.
+    /// Returns the text between two offsets. `from` must be the start of the most recently returned record.
     pub(crate) fn text(&self, from: u64, to: u64) -> &[u8] {
         let index =
             |offset: u64| usize::try_from(offset.saturating_sub(self.retained_offset)).unwrap_or(usize::MAX);
@@ -117,7 +119,7 @@ impl<R> CountedLines<R> {
         self.retained.extend_from_slice(text);
     }
 
-    /// Whether everything read lies before this offset and the last of it was no line end.
+    /// Returns whether the input read so far ends at `offset` without a line ending.
     pub(crate) fn is_truncated_at(&self, offset: u64) -> bool {
         offset == self.offset && !self.is_between_lines
     }

@@ -1,33 +1,34 @@
-//! Names as people compare them: regardless of letter case, of spaces around and doubled, and of the form in which
-//! Unicode writes a letter.
+//! Name comparison that ignores case, surrounding and repeated spaces, and Unicode normalisation form.
 
 use std::borrow::Cow;
 use unicode_normalization::UnicodeNormalization as _;
 
-/// A text in the one form that all its spellings share: `"  Größe\u{a0}(EUR)"` and `"GRÖSSE (eur)"` are one, and so are
-/// `trans_id` and `Trans Id`.
+/// Returns the canonical form that all spellings of a text share: `"  Größe\u{a0}(EUR)"` equals
+/// `"GRÖSSE (eur)"`, and `trans_id` equals `Trans Id`.
 ///
-/// Compatibility forms are united (NFKC: full-width letters, ligatures, every kind of space), letters that are not
-/// seen are dropped, letter case is folded and spaces are single. Two texts are the same name where these are equal.
+/// Applies compatibility normalisation (NFKC: full-width characters, ligatures, all kinds of spaces), removes
+/// invisible characters, folds case and collapses spaces. Two texts are the same name if their canonical
+/// forms are equal.
 pub fn folded(text: &str) -> Cow<'_, str> {
     let text = text.trim();
     if text.is_ascii() {
         return folded_ascii(text);
     }
-    // Upper case first: it unites ß with ss, and the Greek sigma at a word's end with the others.
+    // Convert to upper case first: this unifies ß with ss, and the Greek final sigma with the ordinary one.
     let normalized: String = text.nfkc().filter(|character| !is_invisible(*character)).collect();
     let normalized: String = normalized.to_uppercase().to_lowercase().nfkc().collect();
     Cow::Owned(collapse_spaces(&normalized))
 }
 
-/// With single spaces; an underscore is one, where a program could not write one.
+/// Collapses whitespace to single spaces. An underscore counts as a space, since programs use it in place of
+/// one.
 fn collapse_spaces(text: &str) -> String {
     let words = text.split(|character: char| character.is_whitespace() || character == '_');
     words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
-/// A text whose ways to write it are one, letter case and double spaces apart: letters composed, spaces plain, nothing in it
-/// that is not seen. What looks the same is the same then, and what is ASCII stays as it is.
+/// Normalises a text while preserving case and repeated spaces: composes characters, replaces special spaces
+/// and removes invisible characters. Texts that look identical become equal, and ASCII is unchanged.
 pub fn tidy(text: &str) -> Cow<'_, str> {
     let text = text.trim();
     if text.is_ascii() {
@@ -52,17 +53,17 @@ fn folded_ascii(text: &str) -> Cow<'_, str> {
     Cow::Owned(collapse_spaces(&text.to_ascii_lowercase()))
 }
 
-/// Marks of byte order, soft hyphens and joiners, which survive copying from a page.
+/// Matches byte order marks, soft hyphens and joiners, which survive copying from a web page.
 fn is_invisible(character: char) -> bool {
     matches!(character, '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
 }
 
-/// Whether a person would take both for the same name.
+/// Returns whether a user would consider the two names the same.
 pub fn same_name(left: &str, right: &str) -> bool {
     left == right || folded(left) == folded(right)
 }
 
-/// What rows of totals are called, folded.
+/// The labels of total rows, in folded form.
 const TOTAL_LABELS: [&str; 13] = [
     "total",
     "totals",
@@ -79,7 +80,7 @@ const TOTAL_LABELS: [&str; 13] = [
     "итого",
 ];
 
-/// Whether a cell says that its row has the totals of those above.
+/// Returns whether a cell labels its row as the total of the rows above.
 pub fn is_total_label(cell: &str) -> bool {
     TOTAL_LABELS.contains(&folded(cell.trim_end_matches(':')).as_ref())
 }

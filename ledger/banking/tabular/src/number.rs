@@ -1,20 +1,22 @@
-//! Whole numbers as programs and spreadsheets write them again: `4711.0`, `4,711`, `4711` for `0004711`, `2.02603E+15`.
+//! Integers as reformatted by programs and spreadsheets: `4711.0`, `4,711`, `4711` for `0004711`,
+//! `2.02603E+15`.
 
 use std::borrow::Cow;
 
-/// How a whole number is written that is not just its digits.
+/// The formatting of an integer that is not written as plain digits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum IntegerFormat {
-    /// `4711.0`, as programs write whole columns in which a cell is empty.
+    /// `4711.0`, as programs write integer columns that contain an empty cell.
     WithDecimals,
-    /// `4,711`: this sign stands between thousands.
+    /// `4,711`, with this thousands separator.
     Grouped(char),
 }
 
-/// The digits of a whole number, and how they are spelt, where that is another way than by digits alone. `None` for what has
-/// no such spelling, plain numbers too.
+/// Returns the digits and the formatting of a formatted integer. Returns `None` for any other text, including
+/// plain digits.
 ///
-/// Code that makes ids of such texts decides whether they can be anything else: `1.100` may be a number of a chart of accounts.
+/// Callers that derive ids from such text must decide whether it can mean something else: `1.100` may be an
+/// account number in a chart of accounts.
 pub fn plain_number(text: &str) -> Option<(Cow<'_, str>, IntegerFormat)> {
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     if let Some((integer_part, decimals)) = text.split_once(['.', ','])
@@ -34,20 +36,22 @@ pub fn plain_number(text: &str) -> Option<(Cow<'_, str>, IntegerFormat)> {
     is_grouped.then(|| (Cow::Owned(text.replace(separator, "")), IntegerFormat::Grouped(separator)))
 }
 
-/// A number without the zeros in front of it, which spreadsheets take away; `None` where it has none, or is no number.
+/// Strips leading zeros, as spreadsheets do. Returns `None` if the text has none or is not a number.
 pub fn strip_leading_zeros(text: &str) -> Option<&str> {
     let digits = text.trim_start_matches('0');
     let is_number = text.len() > 1 && text.bytes().all(|byte| byte.is_ascii_digit());
     (is_number && digits.len() < text.len()).then_some(if digits.is_empty() { "0" } else { digits })
 }
 
-/// A number with so many digits, by zeros in front of it, as banks print their own numbers; `None` where it has as many, or is none.
+/// Pads a number with leading zeros to `digits` digits, as banks print their numbers. Returns `None` if the
+/// text is already that long or is not a number.
 pub fn padded(text: &str, digits: usize) -> Option<String> {
     let is_number = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     (is_number && text.len() < digits).then(|| format!("{text:0>digits$}"))
 }
 
-/// `2.02603E+15`: what a spreadsheet leaves of a long number. A million numbers look so.
+/// Detects a long number that a spreadsheet has rounded to scientific notation, such as `2.02603E+15`. A
+/// million different numbers round to the same text.
 pub fn is_scientific_notation(text: &str) -> bool {
     let Some((digits, exponent)) = text.split_once(['E', 'e']) else { return false };
     let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());

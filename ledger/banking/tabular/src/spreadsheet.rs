@@ -1,9 +1,9 @@
-//! Text from outside that stays text where a CSV is opened in a spreadsheet.
+//! Protects against formula injection when a CSV with untrusted text is opened in a spreadsheet.
 
 use std::borrow::Cow;
 
-/// The text as a cell that no spreadsheet takes for a formula: one that begins as a formula does, such as `=1+1`, gets an
-/// apostrophe before it. Plain numbers, `-12.50` for one, are as they were.
+/// Escapes a cell so that no spreadsheet evaluates it. Text that starts like a formula, such as `=1+1`, is
+/// prefixed with an apostrophe. Plain numbers such as `-12.50` are unchanged.
 pub fn as_text_cell(text: &str) -> Cow<'_, str> {
     let starts_like_formula =
         text.starts_with(['=', '+', '-', '@', '\t', '\r', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}']);

@@ -1,10 +1,12 @@
-//! The rows of a CSV as people get it: whatever stands above the header, between the rows and behind the last cell.
+//! A tolerant reader for real-world CSV files, which may have extra content above the header, between rows
+//! and after the last cell.
 //!
-//! The header is the row that has the names asked for, in whatever spelling and behind whatever title; the delimiter is
-//! the one that makes it so. Empty rows, and a header that comes again where files were put together, are passed over. Rows that lie
-//! within a quoted cell are a fault, and a text of several lines is not.
+//! The header is the row that contains the requested column names, in any spelling and below any title rows.
+//! The delimiter is the one that produces that row. Empty rows and repeated headers from concatenated files
+//! are skipped. Rows enclosed in a quoted cell are an error, but multi-line text is not.
 //!
-//! **Limits.** Header and delimiter are looked for in the first 64 KiB. A row has [`TableForm::row_bytes_max`] bytes.
+//! **Limits.** The header and delimiter are detected in the first 64 KiB. A row is at most
+//! [`TableConfig::row_bytes_max`] bytes.
 
 mod detect;
 mod quotes;
@@ -17,26 +19,28 @@ use memchr::memchr2;
 use quotes::RawRecord;
 use std::io::{Chain, Cursor, Read};
 
-/// What a caller knows of a file; the default is right for nearly every one.
+/// The caller's settings for reading a file. The default suits almost every file.
 #[derive(Clone, Debug)]
 pub struct TableConfig {
-    /// How bytes are letters, unless the file itself tells; UTF-8 where nothing is stated.
+    /// The character encoding, unless the file identifies its own. Defaults to UTF-8.
     pub encoding: Option<TextEncoding>,
-    /// What stands between cells, one ASCII character. Another is taken if only that one gives the columns asked for.
+    /// The cell delimiter, one ASCII character. A different one is used if only that one yields the requested
+    /// columns.
     pub delimiter: Option<u8>,
-    /// What stands around cells that have delimiters or line ends in them.
+    /// The character that quotes cells containing delimiters or line breaks.
     pub quote: u8,
-    /// Where the names of the columns are.
+    /// The location of the column names.
     pub header: HeaderRow,
-    /// Names of columns, by which the header is found under a title: the row that has most of them.
+    /// The column names used to find the header below a title. The header is the row that contains the most
+    /// of them.
     pub columns: Vec<String>,
-    /// Columns that the caller knows by their numbers up to this one: the header may leave them without a name. What stands behind the last
-    /// column that is named or known so is a fault.
+    /// The number of leading columns that the caller addresses by number, which the header may leave unnamed.
+    /// Content after the last named or numbered column is an error.
     pub width: usize,
-    /// Whether cells may be missing at a row's end, as spreadsheets leave them out where they are empty; they are then
-    /// empty. Otherwise such a row is a fault.
+    /// Whether a row may omit trailing cells, as spreadsheets do for empty ones. Omitted cells read as empty.
+    /// If false, such a row is an error.
     pub allow_short_rows: bool,
-    /// The longest row.
+    /// The maximum row length.
     pub row_bytes_max: usize,
 }
 
@@ -55,59 +59,59 @@ impl Default for TableConfig {
     }
 }
 
-/// Whether a file names its columns.
+/// Whether a file has a header row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum HeaderRow {
-    /// In the row that has most of [`TableForm::columns`]; the first, if none has any.
+    /// The header is the row with the most of [`TableConfig::columns`], or the first row if none matches.
     Named,
-    /// It does not: the first row is data.
+    /// There is no header: the first row is data.
     None,
 }
 
-/// What is wrong with a file or a row of it.
+/// An error in a file or in one of its rows.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum TableError {
-    /// The text is not in the encoding that it is read in; nothing comes after this.
+    /// The text is not in the encoding used to read it. Reading cannot continue.
     #[error(transparent)]
     Encoding(#[from] EncodingError),
-    /// A row has cells behind those of the header; the next row can be read.
+    /// A row has more cells than the header. Reading can continue with the next row.
     #[error(
         "line {line}: has {found} columns where the header has {expected}; is a quote or a delimiter missing?"
     )]
     Columns {
-        /// Where it begins.
+        /// The line on which the row starts.
         line: u64,
-        /// Cells of the row, without empty ones at its end.
+        /// The number of cells in the row, excluding trailing empty ones.
         found: usize,
-        /// Columns of the header.
+        /// The number of columns in the header.
         expected: usize,
     },
-    /// The last row is incomplete and has no line end; nothing comes after this.
+    /// The last row is incomplete and has no line ending. Reading cannot continue.
     #[error("line {line}: the file ends in the middle of this row")]
     Truncated {
-        /// Where it begins.
+        /// The line on which the row starts.
         line: u64,
     },
-    /// A row is too long, as it is where a quote is missing; nothing comes after this.
+    /// A row is too long, typically because a quote is missing. Reading cannot continue.
     #[error("line {line}: a row is longer than {bytes_max} bytes; is a quote missing?")]
     TooLong {
-        /// Where it begins.
+        /// The line on which the row starts.
         line: u64,
         /// The limit.
         bytes_max: usize,
     },
-    /// The file cannot be read on.
+    /// The rest of the file cannot be read.
     #[error("line {line}: the file cannot be read: {message}")]
     Unreadable {
-        /// The row that was to come.
+        /// The line of the row that was being read.
         line: u64,
-        /// In the words of the operating system.
+        /// The operating system's error message.
         message: String,
     },
 }
 
 impl TableError {
-    /// The line on which it is, counted from 1.
+    /// Returns the 1-based line number of the error.
     pub fn line(&self) -> u64 {
         match self {
             Self::Encoding(error) => error.line,
@@ -118,21 +122,21 @@ impl TableError {
         }
     }
 
-    /// The fault without its line, which [`TableFault::line`] tells.
+    /// Returns the error message without the line number, which [`TableError::line`] provides.
     pub fn message(&self) -> String {
         let text = self.to_string();
         text.split_once(": ").map_or(text.clone(), |(_, message)| message.to_owned())
     }
 }
 
-/// A name that means more than one column.
+/// An error for a name that matches more than one column.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AmbiguousColumnError {
-    /// As it was asked for.
+    /// The requested name.
     pub name: String,
-    /// The names in the header that are the same but for spelling.
+    /// The header names that match it, ignoring spelling differences.
     pub found: Vec<String>,
-    /// Where they stand, counted from 1.
+    /// The 1-based positions of the matching columns.
     pub positions: Vec<usize>,
 }
 
@@ -156,7 +160,7 @@ impl std::error::Error for AmbiguousColumnError {}
 
 type Text<R> = CountedLines<Chain<Cursor<Vec<u8>>, TextReader<R>>>;
 
-/// The rows of a file, one after the other, in memory that does not grow with it.
+/// A streaming reader of a file's rows, with memory use independent of the file size.
 pub struct Table<R> {
     reader: Reader<Text<R>>,
     header: Vec<String>,
@@ -170,7 +174,7 @@ pub struct Table<R> {
     repeated_headers: u32,
 }
 
-/// A row, with at least as many cells as the header has.
+/// A row with at least as many cells as the header.
 #[derive(Clone, Copy, Debug)]
 pub struct TableRow<'t> {
     record: &'t StringRecord,
@@ -179,41 +183,42 @@ pub struct TableRow<'t> {
 }
 
 impl<'t> TableRow<'t> {
-    /// Where it begins in the file, counted from 1 as editors do.
+    /// Returns the 1-based line on which the row starts, as shown in editors.
     pub fn line(self) -> u64 {
         self.line
     }
 
-    /// How often the header came again before it: rows of another section are those of another export.
+    /// Returns the number of repeated headers before this row. Rows in different sections come from different
+    /// exports.
     pub fn section(self) -> u32 {
         self.section
     }
 
-    /// The cell of a column, counted from 0, without spaces around it; empty where the row has none.
+    /// Returns the trimmed cell at a 0-based column, or an empty string if the row has no such cell.
     pub fn cell(self, column: usize) -> &'t str {
         self.record.get(column).unwrap_or_default().trim()
     }
 
-    /// The cell with its spaces; `None` where the row ends before it.
+    /// Returns the untrimmed cell, or `None` if the row ends before it.
     pub fn raw(self, column: usize) -> Option<&'t str> {
         self.record.get(column)
     }
 
-    /// All cells, without the spaces around them.
+    /// Returns all cells, trimmed.
     pub fn cells(self) -> impl Iterator<Item = &'t str> {
         self.record.iter().map(str::trim)
     }
 }
 
 impl<R: Read> Table<R> {
-    /// Finds delimiter and header and stands before the first row of data.
+    /// Detects the delimiter and header, and positions the reader before the first data row.
     ///
     /// # Errors
-    /// Where not even the beginning can be read.
+    /// Returns an error if the start of the file cannot be read.
     pub fn open(reader: R, config: &TableConfig) -> Result<Self, TableError> {
         let mut text = TextReader::new(reader, config.encoding);
         let mut head = Vec::new();
-        // A fault stays in the reader and comes again when it is met in earnest.
+        // The reader retains an error and returns it again when the affected row is actually read.
         let _deferred_result = text.by_ref().take(BUFFER_BYTES as u64).read_to_end(&mut head);
         let layout = detect::find(&head, config);
         let lines_before = u64::from(layout.skipped_bytes > 0);
@@ -250,30 +255,31 @@ impl<R: Read> Table<R> {
         Ok(table)
     }
 
-    /// The names of the columns as the file has them, without the spaces around them; empty where it names none.
+    /// Returns the trimmed column names as spelt in the file. Empty if the file has no header.
     pub fn header(&self) -> &[String] {
         &self.header
     }
 
-    /// Where the header stands, counted from 1; 0 where there is none.
+    /// Returns the 1-based line of the header, or 0 if there is none.
     pub fn header_line(&self) -> u64 {
         self.header_line
     }
 
-    /// What stands between cells.
+    /// Returns the cell delimiter.
     pub fn delimiter(&self) -> u8 {
         self.delimiter
     }
 
-    /// The encoding of what was read so far; `None` as long as that was ASCII alone.
+    /// Returns the encoding of the input read so far, or `None` while it has been pure ASCII.
     pub fn encoding(&self) -> Option<TextEncoding> {
         self.reader.get_ref().reader().get_ref().1.encoding()
     }
 
-    /// The column of this name, counted from 0: spelt so exactly, else but for case, spaces and Unicode form.
+    /// Returns the 0-based index of the named column. Prefers an exact match, then one that ignores case,
+    /// spaces and Unicode normalization.
     ///
     /// # Errors
-    /// Where several are.
+    /// Returns an error if several columns match.
     pub fn column(&self, name: &str) -> Result<Option<usize>, AmbiguousColumnError> {
         let matching = |is_match: &dyn Fn(&str) -> bool| -> Vec<usize> {
             (0..self.header.len()).filter(|column| is_match(&self.header[*column])).collect()
@@ -288,10 +294,10 @@ impl<R: Read> Table<R> {
         Err(AmbiguousColumnError { name: name.to_owned(), found: names, positions })
     }
 
-    /// The next row that has anything in it; `None` at the end.
+    /// Returns the next non-empty row, or `None` at the end of the file.
     ///
     /// # Errors
-    /// See [`TableFault`]; each says whether another row can come.
+    /// See [`TableError`]. Each variant documents whether reading can continue.
     pub fn next_row(&mut self) -> Result<Option<TableRow<'_>>, TableError> {
         loop {
             let Some(line) = self.read()? else { return Ok(None) };
@@ -304,7 +310,7 @@ impl<R: Read> Table<R> {
         }
     }
 
-    /// Reads the next record with something in it, and tells its line.
+    /// Reads the next non-empty record and returns its line number.
     fn read(&mut self) -> Result<Option<u64>, TableError> {
         while !self.is_finished {
             let offset = self.reader.position().byte();
@@ -334,10 +340,10 @@ impl<R: Read> Table<R> {
         Ok(None)
     }
 
-    /// What is wrong with the quotes of the record that was begun at this offset and line, if it has swallowed others.
+    /// Returns a quoting error if the record that starts at this offset and line has swallowed other rows.
     fn unclosed_quote_error(&self, offset: u64, line: u64) -> Option<TableError> {
         let (lines, end) = (self.reader.get_ref(), self.reader.position().byte());
-        // Only a record of several lines, or the last one, can have.
+        // Only a multi-line record or the last record can have swallowed rows.
         let has_lines = memchr2(b'\n', b'\r', self.record.as_slice().as_bytes()).is_some();
         if !has_lines && !lines.is_truncated_at(end) {
             return None;
@@ -359,7 +365,8 @@ impl<R: Read> Table<R> {
             && self.record.iter().take(self.header.len()).map(str::trim).eq(self.header.iter())
     }
 
-    /// Cells behind the header's must be empty; fewer are the caller's choice, but not in a file that was cut off.
+    /// Checks that cells beyond the header's columns are empty. The caller may allow short rows, except at
+    /// the end of a truncated file.
     fn check_width(&mut self, line: u64) -> Result<(), TableError> {
         let expected = self.header.len();
         if expected == 0 {
@@ -394,7 +401,7 @@ fn table_error(line: u64, error: csv::Error) -> TableError {
     }
 }
 
-/// How many of these names, folded, a row has.
+/// Counts how many of the given case-folded names a row contains.
 fn count_matching_names(record: &StringRecord, expected_names: &[String]) -> usize {
     let cells: Vec<_> = record.iter().map(folded).collect();
     expected_names.iter().filter(|name| cells.iter().any(|cell| cell == *name)).count()
@@ -408,7 +415,7 @@ mod tests {
         TableConfig { columns: columns.iter().map(|name| (*name).to_owned()).collect(), ..TableConfig::default() }
     }
 
-    /// Lines and first two cells of all rows, or the fault.
+    /// Returns the line and first two cells of each row, or its error.
     fn rows(text: &[u8], config: &TableConfig) -> Vec<Result<(u64, String), TableError>> {
         let mut table = Table::open(text, config).unwrap();
         let mut rows = Vec::new();

@@ -1,7 +1,8 @@
-//! Bytes of any encoding as UTF-8, piece by piece.
+//! Streaming conversion of text in any encoding to UTF-8.
 //!
-//! What marks itself is believed before what is stated: a byte-order mark, the zeros of UTF-16, letters that are
-//! written as only UTF-8 writes them. Else the stated encoding holds, or UTF-8 where none is.
+//! Evidence in the text takes precedence over the configured encoding: a byte-order mark, the zero bytes of
+//! UTF-16, or sequences that are valid only as UTF-8. Otherwise the configured encoding applies, with UTF-8
+//! as the default.
 
 use crate::lines::LineCount;
 use chardetng::EncodingDetector;
@@ -10,24 +11,25 @@ use std::fmt;
 use std::io::{self, Read};
 use std::ops::RangeInclusive;
 
-/// Bytes taken in at a time; an encoding is told from so many.
+/// The number of bytes read at a time, which is also the sample for detecting the encoding.
 const INPUT_BYTES: usize = 64 << 10;
 
-/// Room for what becomes of them: three bytes for one is the most, and some to end with.
+/// The output buffer size: at most three bytes per input byte, plus a few to flush the decoder.
 const OUTPUT_BYTES: usize = 3 * INPUT_BYTES + 16;
 
-/// How bytes are letters.
+/// A character encoding.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct TextEncoding(&'static Encoding);
 
 impl TextEncoding {
-    /// Unicode in bytes, as nearly everything new is written.
+    /// UTF-8, the encoding of almost all new files.
     pub const UTF_8: Self = Self(encoding_rs::UTF_8);
-    /// Western Europe on Windows; ISO 8859-1 is read as this, as browsers do.
+    /// The Western European Windows encoding. ISO 8859-1 is decoded as this, as in browsers.
     pub const WINDOWS_1252: Self = Self(encoding_rs::WINDOWS_1252);
 
-    /// By a name of the WHATWG's Encoding Standard (`windows-1252`, `gb18030`, `shift_jis`, `utf-16le`), or one that
-    /// people write for it (`latin-1`, `cp1252`, `ansi`); case does not matter. `None` where it is none.
+    /// Looks up an encoding by a label from the WHATWG Encoding Standard (`windows-1252`, `gb18030`,
+    /// `shift_jis`, `utf-16le`) or a common alias (`latin-1`, `cp1252`, `ansi`), ignoring case. Returns
+    /// `None` for an unknown label.
     pub fn from_label(label: &str) -> Option<Self> {
         let label = label.trim().to_ascii_lowercase().replace('_', "-");
         let lookup = |label: &str| Encoding::for_label(label.as_bytes());
@@ -43,12 +45,12 @@ impl TextEncoding {
         encoding.filter(|encoding| *encoding != encoding_rs::REPLACEMENT).map(Self)
     }
 
-    /// Its name in the Encoding Standard.
+    /// Returns the encoding's name in the Encoding Standard.
     pub fn name(self) -> &'static str {
         self.0.name()
     }
 
-    /// The encoding in which a text was most likely written that is no UTF-8; a guess, for a person to look at.
+    /// Guesses the most likely encoding of text that is not UTF-8. The guess is meant for a user to review.
     pub fn likely(bytes: &[u8]) -> Self {
         if let Some(utf_16_encoding) = detect_utf_16(bytes) {
             return Self(utf_16_encoding);
@@ -56,8 +58,8 @@ impl TextEncoding {
         let mut detector = EncodingDetector::new();
         detector.feed(bytes, true);
         let guess = detector.guess(None, true);
-        // Its GBK is the smaller name of the same. A few Chinese names are letters to Japanese and Korean encodings as well, which
-        // their own texts show by kana and hangul.
+        // The detector reports GBK, a subset of GB18030. A few Chinese names are also valid in Japanese and
+        // Korean encodings, but real text in those languages contains kana or hangul.
         let is_chinese = match guess {
             gbk if gbk == encoding_rs::GBK => true,
             japanese if japanese == encoding_rs::EUC_JP => !has_lead(bytes, 0xa4..=0xa5),
@@ -80,32 +82,33 @@ impl fmt::Debug for TextEncoding {
     }
 }
 
-/// Bytes that are no letters in the encoding that a text is in.
+/// An error for bytes that are invalid in the encoding used to read the text.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("line {line}: the text is not {encoding}; it looks like {likely}")]
 pub struct EncodingError {
-    /// Where they are, counted from 1.
+    /// The 1-based line of the invalid bytes.
     pub line: u64,
-    /// What the text was read as.
+    /// The encoding used to read the text.
     pub encoding: TextEncoding,
-    /// What it was most likely written in: to be stated, if a person agrees.
+    /// The most likely actual encoding, which the user can confirm by configuring it.
     pub likely: TextEncoding,
 }
 
 impl EncodingError {
-    /// The fault behind an error of [`TextReader`], if it is one.
+    /// Extracts the encoding error from an I/O error of [`TextReader`], if it contains one.
     pub fn of(error: &io::Error) -> Option<Self> {
         error.get_ref().and_then(|inner| inner.downcast_ref::<Self>()).copied()
     }
 }
 
-/// A file that is no text at all, such as a workbook that was sent instead of its sheet.
+/// An error for a file that is not text, such as a workbook sent instead of a CSV export of its sheet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("{0}")]
 pub struct NotTextError(&'static str);
 
 impl NotTextError {
-    /// What a file is that begins with these bytes, and what to do; `None` where it may be a text.
+    /// Identifies a binary file by its first bytes and suggests a remedy. Returns `None` if the file may be
+    /// text.
     pub fn of(bytes: &[u8]) -> Option<Self> {
         const WORKBOOK: NotTextError = NotTextError(
             "this is a workbook of a spreadsheet program, not a text: save the sheet as CSV (UTF-8) and name that file",
@@ -136,22 +139,22 @@ impl NotTextError {
     }
 }
 
-/// Reads text of any encoding as UTF-8 without a mark; an error bears an [`EncodingFault`] where the text is in another encoding, and a
-/// [`NotText`] where the file is no text.
+/// Reads text in any encoding as UTF-8 without a byte-order mark. An I/O error wraps an [`EncodingError`] if
+/// the text is in a different encoding, or a [`NotTextError`] if the file is not text.
 ///
-/// Everything before the fault is read first. Memory is the same for every file.
+/// All text before an error is returned first. Memory use is constant.
 pub struct TextReader<R> {
     reader: R,
     configured: Option<TextEncoding>,
-    /// Whether what comes is handed on at once, as in a conversation.
+    /// Whether input is passed on immediately, as needed for interactive use.
     is_interactive: bool,
-    /// `None` while there was nothing but ASCII, which most encodings share.
+    /// `None` while the input has been pure ASCII, which most encodings share.
     decoder: Option<Decoder>,
     input: Vec<u8>,
     is_first: bool,
     is_eof: bool,
     output: Vec<u8>,
-    /// How far the output was handed out.
+    /// The number of output bytes already returned.
     output_offset: usize,
     line: LineCount,
     error: Option<EncodingError>,
@@ -159,7 +162,7 @@ pub struct TextReader<R> {
 }
 
 impl<R: Read> TextReader<R> {
-    /// Reads `reader` in this encoding, or in UTF-8, unless the text itself says otherwise.
+    /// Reads `reader` in the given encoding, or UTF-8 by default, unless the text itself indicates another.
     pub fn new(reader: R, configured: Option<TextEncoding>) -> Self {
         Self {
             reader,
@@ -177,18 +180,18 @@ impl<R: Read> TextReader<R> {
         }
     }
 
-    /// The same for somebody who waits for an answer before he writes on: nothing is held back to fill a piece. What comes
-    /// first must then tell the encoding.
+    /// Creates a reader for an interactive caller that waits for a response before writing more. Input is not
+    /// held back to fill a chunk, so the encoding is detected from the first bytes that arrive.
     pub fn interactive(reader: R, configured: Option<TextEncoding>) -> Self {
         Self { is_interactive: true, ..Self::new(reader, configured) }
     }
 
-    /// The encoding in which the text is read; `None` as long as nothing but ASCII came.
+    /// Returns the encoding used to read the text, or `None` while the input has been pure ASCII.
     pub fn encoding(&self) -> Option<TextEncoding> {
         self.decoder.as_ref().map(|decoder| TextEncoding(decoder.encoding()))
     }
 
-    /// Takes in the next piece and makes letters of it.
+    /// Reads and decodes the next chunk.
     fn fill(&mut self) -> io::Result<()> {
         self.output.clear();
         self.output_offset = 0;
@@ -208,7 +211,7 @@ impl<R: Read> TextReader<R> {
         Ok(())
     }
 
-    /// The next bytes: a full piece, or in a conversation what is there.
+    /// Reads a full chunk of input or, in interactive mode, whatever is available.
     fn read_input(&mut self) -> io::Result<()> {
         let buffered = self.input.len();
         let capacity = INPUT_BYTES.saturating_sub(buffered);
@@ -217,7 +220,7 @@ impl<R: Read> TextReader<R> {
             self.is_eof = read < capacity;
             return Ok(());
         }
-        // Two letters of UTF-16 are the least that tells.
+        // Detection needs at least two UTF-16 characters.
         let needed = if self.is_first { 4 } else { 1 };
         self.input.resize(buffered + capacity, 0);
         let mut read = 0;
@@ -238,7 +241,7 @@ impl<R: Read> TextReader<R> {
         Ok(())
     }
 
-    /// A mark at the beginning decides, and so do the zeros of UTF-16 without one.
+    /// Selects the encoding from a leading byte-order mark, or from the zero bytes of UTF-16 without one.
     fn inspect_start(&mut self) {
         self.not_text = NotTextError::of(&self.input);
         let bom = Encoding::for_bom(&self.input);
@@ -250,10 +253,10 @@ impl<R: Read> TextReader<R> {
         self.decoder = utf_16_encoding.or(configured).map(Encoding::new_decoder_without_bom_handling);
     }
 
-    /// The encoding of the first piece with letters beyond ASCII.
+    /// Selects the encoding from the first chunk that has non-ASCII characters.
     fn detect_encoding(&self) -> &'static Encoding {
         let configured = self.configured.map_or(encoding_rs::UTF_8, |configured| configured.0);
-        // One such letter by chance is rare where a byte is a letter, and not where two are one.
+        // An accidental valid UTF-8 sequence is rare in single-byte encodings, but not in double-byte ones.
         let characters_min = if configured.is_single_byte() { 1 } else { 4 };
         if count_utf_8_characters(&self.input).is_some_and(|characters| characters >= characters_min) {
             encoding_rs::UTF_8
@@ -302,7 +305,8 @@ impl<R: Read> Read for TextReader<R> {
     }
 }
 
-/// UTF-16 without a mark: digits, delimiters and line ends have a zero in every other byte, and no other text has one.
+/// Detects UTF-16 without a byte-order mark. Its digits, delimiters and line endings have a zero in every
+/// other byte, and no other text contains zeros.
 fn detect_utf_16(bytes: &[u8]) -> Option<&'static Encoding> {
     let pairs = bytes.chunks_exact(2).take(2_048);
     let count = pairs.len();
@@ -319,7 +323,7 @@ fn detect_utf_16(bytes: &[u8]) -> Option<&'static Encoding> {
     }
 }
 
-/// Whether one of the letters of two bytes begins with one of these.
+/// Returns whether any double-byte character has a lead byte in the given range.
 fn has_lead(bytes: &[u8], leads: RangeInclusive<u8>) -> bool {
     let mut rest = bytes.iter();
     while let Some(byte) = rest.next() {
@@ -333,7 +337,7 @@ fn has_lead(bytes: &[u8], leads: RangeInclusive<u8>) -> bool {
     false
 }
 
-/// How many letters beyond ASCII there are, if all of them are UTF-8; the last may be cut off.
+/// Counts the non-ASCII characters if all of them are valid UTF-8. The last one may be truncated.
 fn count_utf_8_characters(bytes: &[u8]) -> Option<usize> {
     let valid = match std::str::from_utf8(bytes) {
         Ok(text) => text,
@@ -453,7 +457,8 @@ mod tests {
 
     #[test]
     fn interactive_reader_does_not_wait_for_more_input() {
-        /// Gives its pieces one by one, and is not asked for the next before the last was answered.
+        /// Returns its chunks one at a time. A chunk must not be read before the previous one has been
+        /// handled.
         struct Chunks(Vec<Vec<u8>>);
         impl Read for Chunks {
             fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {

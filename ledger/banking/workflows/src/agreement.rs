@@ -1,23 +1,23 @@
-//! What an account earns, and what its money may be spent on.
+//! Queries for an account's deposit terms and spending restrictions.
 
 pub use fen_json::agreement_reply::{DepositResponse, HoldResponse, RuleResponse};
 
 use fen_book::AccountId;
 use fen_connection::{ConnectionError, Connection, question};
 
-/// The rule and the holds of an account.
+/// The spending rule and holds of an account.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct SpendingRestrictions {
-    /// Without one, money may be spent on anything.
+    /// The spending rule. Without one, funds may be spent on anything.
     pub rule: Option<RuleResponse>,
-    /// In the order of their references.
+    /// The holds, ordered by reference.
     pub holds: Vec<HoldResponse>,
 }
 
-/// The deposit that an account is, or was last. Books of an earlier release have none.
+/// Returns the account's current or most recent deposit. Returns `None` from a ledger of an earlier release.
 ///
 /// # Errors
-/// As [`Connection::read`].
+/// Returns the same errors as [`Connection::read`].
 pub fn deposit(connection: &dyn Connection, account: AccountId) -> Result<Option<DepositResponse>, ConnectionError> {
     match connection.run_report(question::Deposits(vec![account])) {
         Err(ConnectionError::Rejected(_)) => Ok(None),
@@ -25,10 +25,10 @@ pub fn deposit(connection: &dyn Connection, account: AccountId) -> Result<Option
     }
 }
 
-/// What an account's money may be spent on, and what is held of it. Books of an earlier release know neither.
+/// Returns the account's spending rule and holds. A ledger of an earlier release has neither.
 ///
 /// # Errors
-/// As [`Connection::read`].
+/// Returns the same errors as [`Connection::read`].
 pub fn spending_restrictions(connection: &dyn Connection, account: AccountId) -> Result<SpendingRestrictions, ConnectionError> {
     let agreement = match connection.run_report(question::Rules(vec![account])) {
         Err(ConnectionError::Rejected(_)) => None,

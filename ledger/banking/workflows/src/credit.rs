@@ -1,12 +1,12 @@
-//! Credit decisions, as a lender's system asks for them: read a case, decide it by a policy, record that, and pay out what is
-//! approved, in one call.
+//! Credit decisions for a lender's system. One call parses an application, decides it under a policy, records
+//! the decision and disburses an approved loan.
 //!
 //! ```text
 //! line of JSON -> case::read -> Desk::decide -> the decision, what the books say to it, and the loan
 //! ```
 //!
-//! The policy and its models are read once, and `fen-credit` decides in this process. What is approved is recorded and paid out by
-//! one command, so the caller waits for the log once.
+//! The policy and its models are loaded once, and `fen-credit` decides in this process. A single command
+//! records and disburses an approval, so the caller waits for the log only once.
 
 pub mod case;
 pub mod record;
@@ -17,7 +17,7 @@ use fen_credit::{Decider, Decision, Request, Scratch};
 use record::{DecisionRecorder, RecordedDecision};
 use std::path::{Path, PathBuf};
 
-/// What decides cases.
+/// A service that decides credit applications.
 pub struct DecisionService<'b> {
     decider: Decider,
     stop_file: Option<PathBuf>,
@@ -25,29 +25,30 @@ pub struct DecisionService<'b> {
 }
 
 impl<'b> DecisionService<'b> {
-    /// With a policy, the folder that it lies in, and the books, if decisions are recorded.
+    /// Creates a service from a policy, the directory that contains it, and a recorder if decisions are to be
+    /// recorded.
     pub fn new(decider: Decider, directory: &Path, recorder: Option<DecisionRecorder<'b>>) -> Self {
         let stop_file = decider.policy().stop_file.as_ref().map(|name| directory.join(name));
         Self { decider, stop_file, recorder }
     }
 
-    /// The policy with its models.
+    /// Returns the policy with its models.
     pub fn decider(&self) -> &Decider {
         &self.decider
     }
 
-    /// Where decisions are recorded.
+    /// Returns the recorder for decisions, if any.
     pub fn recorder(&self) -> Option<DecisionRecorder<'b>> {
         self.recorder
     }
 
-    /// What must be known of a case before it is decided: its field, and what is wrong.
+    /// Returns the name and error message of a missing field that is required to decide the application.
     pub fn missing_field(&self, case: &Case) -> Option<(&'static str, &'static str)> {
         let recorder = self.recorder.as_ref()?;
         if case.id.is_none() {
             return Some(("id", "is missing: it sees to it that a case is decided once"));
         }
-        // Withdrawn consents are on the customer's shard.
+        // Consent withdrawals are stored on the customer's shard.
         let is_sharded = || recorder.connection.shards().is_some_and(|shards| shards > 1);
         if case.account.is_none() && !case.shared.is_empty() && is_sharded() {
             return Some(("account", "is missing: by it the books find out whether a consent was withdrawn"));
@@ -55,10 +56,11 @@ impl<'b> DecisionService<'b> {
         recorder.missing_field(case)
     }
 
-    /// Decides a case, and has the books record it and pay out.
+    /// Decides an application, records the decision in the ledger and disburses an approved loan.
     ///
     /// # Errors
-    /// Where the books give no answer; sent again, a case is decided and paid out once.
+    /// Returns an error if the ledger does not respond. A retry is idempotent: the application is decided and
+    /// disbursed only once.
     pub fn decide(
         &self,
         case: &Case,

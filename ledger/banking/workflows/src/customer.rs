@@ -1,5 +1,5 @@
-//! A customer's accounts and loans. A customer is the upper half of the ids of his accounts; an account with a short id is a
-//! customer of its own.
+//! Queries for a customer's accounts and loans. The customer number is the upper half of their account ids.
+//! An account with a short id is its own customer.
 
 use crate::loan::LoanResponse;
 use fen_book::Transfer;
@@ -7,22 +7,22 @@ use fen_connection::{ConnectionError, Connection, question};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Account, AccountId, AccountSearch, Code, Direction, LoanId, Period, TransferSearch};
 
-/// The code of the transfers by which loans are paid out.
+/// The transfer code of loan disbursements.
 const DISBURSEMENT_CODE: u16 = fen_book::loan::codes::EVENT_CODE + 2;
 
-/// The most accounts, and loans of an account, that are told.
+/// The maximum number of accounts, and of loans per account, that are returned.
 pub const RESULTS_MAX: u32 = 1_000;
 
-/// The customer that an id names: his own number, or any of his accounts.
+/// Returns the customer number for an id, which is either that number or one of the customer's account ids.
 pub fn of(id: u128) -> u64 {
     let upper = id >> 64;
     u64::try_from(if upper == 0 { id } else { upper }).unwrap_or(u64::MAX)
 }
 
-/// A customer's accounts, in the order of their opening.
+/// Returns a customer's accounts in the order in which they were opened.
 ///
 /// # Errors
-/// As [`Connection::read`].
+/// Returns the same errors as [`Connection::read`].
 pub fn accounts(connection: &dyn Connection, customer: u64) -> Result<Vec<Account>, ConnectionError> {
     let search = AccountSearch {
         customer: Some(customer),
@@ -33,13 +33,13 @@ pub fn accounts(connection: &dyn Connection, customer: u64) -> Result<Vec<Accoun
     Ok(connection.find_accounts(search, Period::All, None)?.0)
 }
 
-/// The loans of an account, in the order in which they began.
+/// Returns the loans of an account in order of creation.
 ///
 /// # Errors
-/// As [`Connection::read`].
+/// Returns the same errors as [`Connection::read`].
 pub fn loans(connection: &dyn Connection, account: &Account) -> Result<Vec<LoanResponse>, ConnectionError> {
     let ids = match connection.run_report(question::AccountLoans(account.id)) {
-        // Books of an earlier release do not know the question.
+        // Ledgers of earlier releases do not support this query.
         Err(ConnectionError::Rejected(_)) => loans_disbursed_to(connection, account)?,
         result => result?.iter().flatten().filter_map(|loan| loan.id.parse().ok()).collect(),
     };
@@ -48,19 +48,19 @@ pub fn loans(connection: &dyn Connection, account: &Account) -> Result<Vec<LoanR
     Ok(loans.into_iter().flatten().collect())
 }
 
-/// What keeps a customer from being let go.
+/// An obligation that prevents offboarding a customer.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Unsettled {
-    /// There is money on an account, or owed on it, or reserved.
+    /// An account has a non-zero balance or pending transfers.
     Account(AccountId),
-    /// A loan is not paid back, by its number.
+    /// The loan with this id has not been repaid.
     Loan(String),
 }
 
-/// What of a customer is not settled, if anything is.
+/// Returns the customer's first unsettled obligation, if any.
 ///
 /// # Errors
-/// As [`Connection::read`].
+/// Returns the same errors as [`Connection::read`].
 pub fn unsettled(connection: &dyn Connection, accounts: &[Account]) -> Result<Option<Unsettled>, ConnectionError> {
     let has_money = |account: &&Account| {
         account.debits_posted != account.credits_posted
@@ -79,14 +79,14 @@ pub fn unsettled(connection: &dyn Connection, accounts: &[Account]) -> Result<Op
     Ok(None)
 }
 
-/// What was paid out of loans lately, the newest first; the loan's number is the transfer's `user_data_128`.
+/// Returns recent loan disbursements, newest first. Each transfer's `user_data_128` is the loan id.
 ///
 /// # Errors
-/// As [`Connection::read`].
+/// Returns the same errors as [`Connection::read`].
 pub fn recent_disbursements(connection: &dyn Connection, limit: u32) -> Result<Vec<Transfer>, ConnectionError> {
     let search = TransferSearch {
         code: Bounds::only(Code::new(DISBURSEMENT_CODE)),
-        // What a loan's control accounts move among themselves stands beside it.
+        // The results also include transfers between a loan's control accounts.
         limit: limit.saturating_mul(4),
         direction: Direction::NewestFirst,
         ..TransferSearch::default()
@@ -97,7 +97,7 @@ pub fn recent_disbursements(connection: &dyn Connection, limit: u32) -> Result<V
     Ok(found)
 }
 
-/// The loans that were paid out to an account, in the order of their first draws.
+/// Returns the loans disbursed to an account, in the order of their first draws.
 fn loans_disbursed_to(connection: &dyn Connection, account: &Account) -> Result<Vec<LoanId>, ConnectionError> {
     let search = TransferSearch {
         credit_account_id: Some(account.id),

@@ -1,6 +1,7 @@
-//! Closes business days, chunk by chunk, and does before each what of payment files is due on it.
+//! Closes business days in chunks. Before each day is closed, the payment file items due on that day are
+//! executed.
 //!
-//! Stopped anywhere, the same call goes on, and the books come out the same.
+//! If interrupted at any point, the same call resumes the work and produces the same ledger state.
 
 use crate::files::{Due, PaymentFiles, FilesError, LoadedRules};
 use fen_book::BusinessDate;
@@ -9,25 +10,25 @@ use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::status::LoanStatus;
 use fen_connection::{ConnectionError, Connection};
 
-/// How far the closing of days is, or came.
+/// The progress or final result of a day-end run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct DayEndProgress {
-    /// The bank's day by now.
+    /// The current business date.
     pub business_date: Option<BusinessDate>,
-    /// Loans that changed.
+    /// The number of loans that changed.
     pub loans: u64,
-    /// Why the last day was not closed.
+    /// The reason why the last day was not closed.
     pub rejection: Option<LoanStatus>,
-    /// Payment files that something was done of, by their message ids.
+    /// The message ids of the payment files that were processed.
     pub files: Vec<String>,
-    /// Those that were left as they are, with the reason.
+    /// The files that were skipped, each with the reason.
     pub skipped: Vec<(String, String)>,
 }
 
-/// Closes all days up to this one, and tells on the way how far it is.
+/// Closes all days through the given date and reports progress along the way.
 ///
 /// # Errors
-/// What was done is kept, and the same call goes on.
+/// After an error, completed work is retained and the same call resumes.
 pub fn close(
     connection: &dyn Connection,
     payment_files: &PaymentFiles<'_>,
@@ -51,11 +52,12 @@ pub fn close(
     Ok(progress)
 }
 
-/// Closes all days up to this one, chunk by chunk, and gives the last chunk, which tells whether the last day was closed. `files` does
-/// what is due of payment files on the bank's day, and tells the first day behind it on which something is; `moved` hears of each chunk.
+/// Closes all days through the given date in chunks. Returns the last chunk, which shows whether the last day
+/// was closed. `run_files` executes the payment file items due on the business date and returns the next date
+/// on which any are due. `on_chunk` is called after each chunk.
 ///
 /// # Errors
-/// What was done is kept, and the same call goes on.
+/// After an error, completed work is retained and the same call resumes.
 pub fn close_days<S, F: From<ConnectionError>>(
     connection: &dyn Connection,
     through: BusinessDate,
@@ -66,10 +68,10 @@ pub fn close_days<S, F: From<ConnectionError>>(
     let was_open = connection.day_end_status()?.business_date.is_none_or(|today| today <= through);
     let mut next_due_on = run_files(state)?;
     loop {
-        // A day on which a file is to be done begins with it.
+        // Stop before a day on which a file is due, so that the day starts with that file.
         let until = next_due_on.map_or(through, |day| BusinessDate::new(day.get() - 1).min(through));
         let mut chunk = chunk(connection, until)?;
-        // An answer that was lost is asked for again, and by then the day is closed.
+        // If a response was lost, the retry finds the day already closed.
         if was_open && chunk.outcome.status == LoanStatus::DayAlreadyClosed {
             chunk.outcome.status = LoanStatus::Created;
         }
@@ -87,7 +89,7 @@ pub fn close_days<S, F: From<ConnectionError>>(
     }
 }
 
-/// Takes one chunk of the way to the end of a day.
+/// Executes one chunk of day-end processing.
 fn chunk(connection: &dyn Connection, through: BusinessDate) -> Result<DayEndReply, ConnectionError> {
     match connection.execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })? {
         LoanReply::DayEnd(reply) => Ok(reply),
@@ -100,8 +102,9 @@ fn chunk(connection: &dyn Connection, through: BusinessDate) -> Result<DayEndRep
     }
 }
 
-/// Does what of standing instructions and of the files that lie here is due on the bank's day; tells the first day behind it on which
-/// something is. A file that lies elsewhere, or can't be gone on with, is named and left: it holds up nobody.
+/// Executes the standing instructions and locally stored files that are due on the business date. Returns the
+/// next date on which any are due. A file that is stored on another host or cannot be resumed is reported and
+/// skipped, so it blocks nothing else.
 fn run_due_files(
     payment_files: &PaymentFiles<'_>,
     taken: &LoadedRules,
@@ -129,7 +132,7 @@ mod tests {
     use fen_connection::{Answer, PendingReply, Query};
     use fen_ledger::{Body, Ledger, Timestamp};
 
-    /// Does each command, loses the answer, and is asked again.
+    /// A connection that executes each command, loses the response and retries.
     struct RetryingConnection(Ledger);
 
     impl Connection for RetryingConnection {

@@ -1,8 +1,8 @@
-//! Payment files as people handle them: looked at, submitted, released by a second person, carried out, answered, erased.
+//! The payment file workflow: check, submit, maker-checker approval, execute, report and erase.
 //!
-//! A file goes on where it was, however often it is asked for. What of it is done lies in the books; what it says, beside
-//! them, and what payers wrote also on the nodes of a cluster. **Limits.** One submission at a time in a process: the folder has
-//! room for one draft.
+//! Processing resumes where it stopped, however often it is requested. The ledger records what has been
+//! executed. The file's content is stored next to the ledger, and its remittance texts also on the nodes of a
+//! cluster. **Limits.** One submission at a time per process, because the directory holds a single draft.
 
 mod error;
 mod remaining_work;
@@ -40,88 +40,88 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Books, and the folder in which their files lie.
+/// A ledger connection and the directory that stores its payment files.
 pub struct PaymentFiles<'b> {
     books: ConnectedLedger<&'b (dyn fen_connection::Connection + 'b)>,
     store: FileStore,
-    /// The nodes of a cluster, which keep what payers wrote.
+    /// The cluster nodes that store remittance texts.
     nodes: Option<Arc<dyn TextNodes>>,
     on_progress: Option<&'b dyn Fn(FileEvent<'_>)>,
 }
 
-/// Something that is due on the bank's day.
+/// Work that is due on the business date.
 #[derive(Debug)]
 pub enum Due<'e> {
-    /// A file of which something is to be done.
+    /// A file with items to execute.
     File(&'e BatchEntry),
-    /// Standing instructions, which who asks may not have done.
+    /// Standing instructions that the caller is not authorised to run.
     Standing(FilesError),
 }
 
-/// What happens while something is done with a file.
+/// A progress event during file processing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FileEvent<'s> {
-    /// So many further bytes of it were read.
+    /// This many more bytes were read.
     Read(u64),
-    /// It is carried out, and so far.
+    /// The file is executing and has made this much progress.
     Progress(&'s BatchFile, &'s BatchProgress),
-    /// What payers wrote is not on every node: on which not, and why.
+    /// The remittance texts are missing on some nodes. Lists those nodes and the reasons.
     NotReplicated(&'s str),
 }
 
-/// What a file holds, and what would become of it.
+/// A file's contents and the predicted result of submitting it.
 #[derive(Debug)]
 pub struct Check {
-    /// What was found in the file alone.
+    /// Findings from the file alone.
     pub inspection: FileInspection,
-    /// Items that are booked on another day than they state.
+    /// Items that are booked on a date other than the requested one.
     pub rescheduled: Vec<MovedItems>,
-    /// Payments that earlier files made.
+    /// Payments that earlier files already made.
     pub repeats: Duplicates,
-    /// What the books would refuse.
+    /// Items that the ledger would reject.
     pub rejections: Rejections,
-    /// Where the file stands, if it was submitted already.
+    /// The file's state, if it has already been submitted.
     pub existing_state: Option<BatchState>,
-    /// The bank's day.
+    /// The business date.
     pub today: Day,
 }
 
-/// What is done with payments that an earlier file has made.
+/// How to handle payments that an earlier file already made.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DuplicatePolicy {
-    /// The file is held, and they are named.
+    /// Hold the file and list the duplicates.
     Hold,
-    /// They are made once more.
+    /// Pay the duplicates again.
     PayAgain,
-    /// They are left out, and the others are made.
+    /// Skip the duplicates and pay the rest.
     PayOnlyNew,
 }
 
-/// A file that was submitted.
+/// A submitted file.
 #[derive(Debug)]
 pub struct SubmittedFile {
-    /// As the registry has it.
+    /// Its registry entry.
     pub entry: BatchEntry,
-    /// What was found in it.
+    /// Findings from checking the file.
     pub inspection: FileInspection,
-    /// Items that are booked on another day than they state.
+    /// Items that are booked on a date other than the requested one.
     pub rescheduled: Vec<MovedItems>,
-    /// Whether the registry had not known it.
+    /// Whether the file was new to the registry.
     pub is_new: bool,
-    /// What was left out, as earlier files have paid it.
+    /// Items skipped because earlier files already paid them.
     pub skipped: Duplicates,
 }
 
-/// What came of erasing texts.
+/// The result of erasing remittance texts.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct EraseResult {
-    /// Whether there was something.
+    /// Whether there was anything to erase.
     pub existed: bool,
-    /// The nodes that still have it, with the reason.
+    /// The nodes that still have the texts, each with the reason.
     pub missing: Vec<String>,
 }
 
-/// The rules under which a file is taken, and their text, which is kept with it.
+/// The rules for accepting a file, and their source text, which is stored with the file.
 #[derive(Clone, Debug, Default)]
 pub struct LoadedRules {
     rules: Rules,
@@ -129,47 +129,48 @@ pub struct LoadedRules {
 }
 
 impl LoadedRules {
-    /// Reads rules.
+    /// Parses rules.
     ///
     /// # Errors
-    /// In words, with the place.
+    /// Returns an error message that includes the location.
     pub fn parse(bytes: &[u8]) -> Result<Self, String> {
         let text = Rules::decode(bytes)?;
         Ok(Self { rules: Rules::parse(&text)?, text })
     }
 
-    /// The rules themselves.
+    /// Returns the parsed rules.
     pub fn rules(&self) -> &Rules {
         &self.rules
     }
 
-    /// The day and the minute in the bank's zone.
+    /// Returns the current date and minute in the bank's time zone.
     fn now(&self) -> (Day, u16) {
         now(&self.rules)
     }
 }
 
-/// The day and the minute in the zone of these rules.
+/// Returns the current date and minute in the time zone of `rules`.
 pub fn now(rules: &Rules) -> (Day, u16) {
     let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     rules.local_time(i64::try_from(seconds).unwrap_or(0))
 }
 
-/// The form of an answer.
+/// The format of a result report.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReportFormat {
-    /// A line for each item.
+    /// One line per item.
     Csv,
-    /// A JSON object for each item.
+    /// One JSON object per item.
     Ndjson,
-    /// ISO 20022's status report.
+    /// An ISO 20022 status report.
     StatusReport,
 }
 
-/// Looks at a file by itself, without any books; `watch` is told of further bytes that were read.
+/// Checks a file on its own, without a ledger. `on_progress` is called with the number of additional bytes
+/// read.
 ///
 /// # Errors
-/// Where it would be refused as a whole.
+/// Returns an error if the whole file would be rejected.
 pub fn check_offline(
     path: &Path,
     loaded_rules: &LoadedRules,
@@ -195,7 +196,7 @@ impl Check {
         }
     }
 
-    /// Whether somebody should look before the file is submitted.
+    /// Returns whether the file should be reviewed before it is submitted.
     pub fn needs_review(&self) -> bool {
         let checked = &self.inspection.checked;
         let has_own_errors = checked.errors > 0 || !checked.duplicates.is_empty();
@@ -204,7 +205,7 @@ impl Check {
 }
 
 impl<'b> PaymentFiles<'b> {
-    /// These books, with the files of a folder.
+    /// Creates a handle for a ledger and the directory of its files.
     pub fn new(books: &'b (dyn fen_connection::Connection + 'b), dir: impl Into<PathBuf>) -> Self {
         Self {
             books: ConnectedLedger(books),
@@ -214,7 +215,7 @@ impl<'b> PaymentFiles<'b> {
         }
     }
 
-    /// The same, which tells what happens.
+    /// Sets a callback for progress events.
     #[must_use]
     pub fn with_progress(self, on_progress: &'b dyn Fn(FileEvent<'_>)) -> Self {
         Self { on_progress: Some(on_progress), ..self }
@@ -226,15 +227,15 @@ impl<'b> PaymentFiles<'b> {
         }
     }
 
-    /// What payers wrote, in the files that lie here or on the nodes.
+    /// Returns the store of remittance texts, covering local files and those on the nodes.
     pub fn remittance_store(&self) -> RemittanceStore {
         self.store.payer_texts().with_nodes(self.nodes.clone())
     }
 
-    /// The bank's day; none before its first one.
+    /// Returns the business date, or `None` if there is none yet.
     ///
     /// # Errors
-    /// Where the books cannot be asked.
+    /// Returns an error if the ledger request fails.
     pub fn business_date(&self) -> Result<Option<Day>, FilesError> {
         Ok(self.books.business_date()?.and_then(|date| Day::from_number(date.get())))
     }
@@ -250,10 +251,10 @@ impl<'b> PaymentFiles<'b> {
         Ok(Submission { by: submitted_by, message_id, today, now: loaded_rules.now(), chain_max, only_new: false })
     }
 
-    /// Looks at a file as if it were submitted, and does nothing.
+    /// Performs a dry run of submitting a file.
     ///
     /// # Errors
-    /// Where it would be refused as a whole, or the books cannot be asked.
+    /// Returns an error if the whole file would be rejected or a ledger request fails.
     pub fn check(&self, path: &Path, loaded_rules: &LoadedRules, message_id: Option<&str>) -> Result<Check, FilesError> {
         let (rules, submission) = (&loaded_rules.rules, self.submission(loaded_rules, "", message_id)?);
         let mut inspection = look_at(path, rules, &submission, &mut |bytes| self.notify(FileEvent::Read(bytes)))?;
@@ -281,10 +282,12 @@ impl<'b> PaymentFiles<'b> {
         Ok(check)
     }
 
-    /// Takes a file, and enters it in the registry; one that is known goes on where it was. Nothing of it is carried out yet.
+    /// Accepts a file and records it in the registry, without executing anything yet. A known file resumes
+    /// where it stopped.
     ///
     /// # Errors
-    /// Where it is refused. It is held where it pays again what an earlier file paid, unless that `is_confirmed`.
+    /// Returns an error if the file is rejected. A file that repeats payments of an earlier file is held
+    /// unless `is_confirmed` is set.
     pub fn submit(
         &self,
         path: &Path,
@@ -296,10 +299,10 @@ impl<'b> PaymentFiles<'b> {
         Ok(self.register(path, loaded_rules, (submitted_by, message_id), duplicate_policy)?.entry)
     }
 
-    /// As [`Self::submit`], with what was found in the file.
+    /// Like [`Self::submit`], but also returns the findings from checking the file.
     ///
     /// # Errors
-    /// As there.
+    /// Same as `submit`.
     pub fn register(
         &self,
         path: &Path,
@@ -323,7 +326,8 @@ impl<'b> PaymentFiles<'b> {
                 self.hold_if_duplicates(&inspection)?;
                 Duplicates::default()
             }
-            // Also of a file that goes on from another folder, where nothing says yet what was left out.
+            // Also applies to a file resumed from another directory, where the skipped items are not recorded
+            // yet.
             DuplicatePolicy::PayOnlyNew if known.is_none_or(|known| !known.state.has_ended()) => {
                 self.skip_duplicates(&inspection, is_new)?
             }
@@ -346,7 +350,7 @@ impl<'b> PaymentFiles<'b> {
         }
     }
 
-    /// Refuses a file that pays again what was paid, and lets go of its copy.
+    /// Rejects a file that repeats earlier payments, and deletes its stored copy.
     fn hold_if_duplicates(&self, inspection: &FileInspection) -> Result<(), FilesError> {
         let stored = self.store.open_stored(&inspection.file)?;
         let found = repeats::find(&self.books, &self.store, inspection, &|| stored.source());
@@ -357,7 +361,7 @@ impl<'b> PaymentFiles<'b> {
         Err(FilesError::Repeats(found?))
     }
 
-    /// Refuses the items of a file that earlier ones have paid, so that only the others are carried out.
+    /// Rejects the items that earlier files already paid, so that only the rest are executed.
     fn skip_duplicates(&self, inspection: &FileInspection, is_new: bool) -> Result<Duplicates, FilesError> {
         let stored = self.store.open_stored(&inspection.file)?;
         let found = repeats::find(&self.books, &self.store, inspection, &|| stored.source());
@@ -396,46 +400,46 @@ impl<'b> PaymentFiles<'b> {
         Ok(entries.into_iter().find(|entry| entry.file.key == file.key))
     }
 
-    /// All files, the latest first.
+    /// Returns all files, newest first.
     ///
     /// # Errors
-    /// Where the books cannot be asked.
+    /// Returns an error if the ledger request fails.
     pub fn all(&self) -> Result<Vec<BatchEntry>, FilesError> {
         let mut entries = self.by_message_id(None)?;
         entries.reverse();
         Ok(entries)
     }
 
-    /// The files with this message id, or all, in the order in which they came.
+    /// Returns the files with this message id, or all files, in submission order.
     ///
     /// # Errors
-    /// Where the books cannot be asked.
+    /// Returns an error if the ledger request fails.
     pub fn by_message_id(&self, message_id: Option<&str>) -> Result<Vec<BatchEntry>, FilesError> {
         let mut entries = self.books.batches(message_id)?;
         entries.sort_by_key(|entry| entry.submitted_at);
         Ok(entries)
     }
 
-    /// A file by its key.
+    /// Looks up a file by its key.
     ///
     /// # Errors
-    /// Where there is none.
+    /// Returns an error if there is no such file.
     pub fn find(&self, key: u128) -> Result<BatchEntry, FilesError> {
         self.by_message_id(None)?.into_iter().find(|entry| entry.file.key == key).ok_or(FilesError::Unknown)
     }
 
-    /// A file as the registry has it by now.
+    /// Returns a file's current registry entry.
     ///
     /// # Errors
-    /// Where the books cannot be asked.
+    /// Returns an error if the ledger request fails.
     pub fn reload(&self, entry: &BatchEntry) -> Result<BatchEntry, FilesError> {
         self.registered(&entry.file)?.ok_or(FilesError::Unknown)
     }
 
-    /// Has the registry decide something about a file.
+    /// Sends a command about a file to the registry.
     ///
     /// # Errors
-    /// Where it refuses.
+    /// Returns an error if the registry rejects it.
     pub fn send_command(&self, command: &BatchOrder) -> Result<BatchEntry, FilesError> {
         let reply = self.books.registry(command)?;
         match (reply.outcome.status, reply.entry) {
@@ -444,15 +448,16 @@ impl<'b> PaymentFiles<'b> {
         }
     }
 
-    /// Whether a file lies here, to be gone on with and answered about.
+    /// Returns whether the file is stored locally, so that it can be resumed and reported on.
     pub fn is_stored_locally(&self, entry: &BatchEntry) -> bool {
         self.store.find(entry).is_ok()
     }
 
-    /// Carries out what of a file is due; `None` where nothing is. What payers wrote goes to all nodes.
+    /// Executes the items that are due, or returns `None` if none are. Replicates the remittance texts to all
+    /// nodes.
     ///
     /// # Errors
-    /// What was done is kept, and the same call goes on.
+    /// After an error, completed work is kept and a retry resumes.
     pub fn resume(&self, entry: &BatchEntry) -> Result<Option<RunResult>, FilesError> {
         let mut finished = None;
         if is_runnable(entry) || needs_outcome_fetch(&self.store, entry)? {
@@ -467,11 +472,11 @@ impl<'b> PaymentFiles<'b> {
         Ok(finished)
     }
 
-    /// Gives what payers wrote in a file that lies here to all nodes of a cluster, unless they have it; names those that don't take
-    /// it. Payments do not depend on it.
+    /// Replicates a local file's remittance texts to all cluster nodes that lack them, and returns the nodes
+    /// that failed. Payments do not depend on this.
     ///
     /// # Errors
-    /// Where the file does not lie here, or no node can be asked.
+    /// Returns an error if the file is not stored locally or no node is reachable.
     pub fn replicate_texts(&self, entry: &BatchEntry) -> Result<Vec<String>, FilesError> {
         let Some(nodes) = &self.nodes else { return Ok(Vec::new()) };
         Ok(self.store.find(entry)?.replicate(&**nodes)?)
@@ -484,20 +489,20 @@ impl<'b> PaymentFiles<'b> {
         }
     }
 
-    /// What became of a file's items.
+    /// Returns a report of the outcomes of a file's items.
     ///
     /// # Errors
-    /// Where it does not lie here, or cannot be written.
+    /// Returns an error if the file is not stored locally or the report cannot be written.
     pub fn report(&self, entry: &BatchEntry, format: ReportFormat) -> Result<Vec<u8>, FilesError> {
         let mut out = Vec::new();
         self.write_report(entry, format, &mut out)?;
         Ok(out)
     }
 
-    /// The same, written item by item.
+    /// Writes the report item by item.
     ///
     /// # Errors
-    /// As [`Self::answer`].
+    /// Same as [`Self::report`].
     pub fn write_report(
         &self,
         entry: &BatchEntry,
@@ -515,10 +520,11 @@ impl<'b> PaymentFiles<'b> {
         }?)
     }
 
-    /// Erases what payers wrote in a file that has ended, of one payment by its end-to-end id or of all, here and on all nodes.
+    /// Erases the remittance texts of a finished file, locally and on all nodes: those of one payment, by
+    /// end-to-end id, or all of them.
     ///
     /// # Errors
-    /// Where the file lies neither here nor on nodes, or the disk fails.
+    /// Returns an error if the file is stored neither locally nor on the nodes, or the disk fails.
     pub fn erase(&self, entry: &BatchEntry, payment: Option<&str>) -> Result<EraseResult, FilesError> {
         let item = payment.map(|id| Item { end_to_end_id: id.to_owned(), ..Item::default() });
         let erased_locally = match self.store.find(entry) {
@@ -531,22 +537,23 @@ impl<'b> PaymentFiles<'b> {
         Ok(EraseResult { existed: erased_locally || erased_on_nodes, missing })
     }
 
-    /// The files of which something may be done, in the order in which they came.
+    /// Returns the files that may have work to execute, in submission order.
     ///
     /// # Errors
-    /// Where the books cannot be asked.
+    /// Returns an error if the ledger request fails.
     pub fn runnable(&self) -> Result<Vec<BatchEntry>, FilesError> {
         let mut entries = self.by_message_id(None)?;
         entries.retain(is_runnable);
         Ok(entries)
     }
 
-    /// Enters the files of standing instructions up to the bank's day, and gives `each` file of which something is due on it, in the
-    /// order in which they came; tells the first day behind it on which something is due. Where who closes the day may not enter them,
-    /// `each` hears of that instead: the day is closed all the same, and they are done once somebody runs them who may.
+    /// Registers the standing instruction files up to the business date, then calls `each` for every file
+    /// with items due on that date, in submission order. Returns the next date on which anything is due. If
+    /// the user who closes the day may not register those files, `each` receives the error instead. The day
+    /// is still closed, and the instructions execute once an authorised user runs them.
     ///
     /// # Errors
-    /// The same call goes on.
+    /// After an error, a retry resumes.
     pub fn for_each_due(
         &self,
         loaded_rules: &LoadedRules,
@@ -568,14 +575,14 @@ impl<'b> PaymentFiles<'b> {
     }
 }
 
-/// Refuses a file of loans by which new books would begin on a day that somebody has mistyped.
+/// Rejects a loan file that would give a new ledger a first business date that looks mistyped.
 fn check_first_date(inspection: &FileInspection, today: Day) -> Result<(), FilesError> {
     let Some(message) = inspection.starts_on.and_then(|first| first_day::implausibility(first, today)) else { return Ok(()) };
     let error = FileError::of(Reason::DateInvalid, "", message).help("look at the years of the loans' days");
     Err(FileStoreError::Rejected(error).into())
 }
 
-/// Why a file is refused whose message id another one has.
+/// Builds the error for a file whose message id is already in use.
 fn content_mismatch(inspection: &FileInspection, known: &BatchEntry) -> FileError {
     if known.file.content == inspection.file.content {
         let describe = |file: &BatchFile| format!("{} items over {}", file.items, format_sum(file, file.sum));
@@ -593,7 +600,7 @@ fn content_mismatch(inspection: &FileInspection, known: &BatchEntry) -> FileErro
     FileError::of(Reason::MessageDuplicate, "", message).help("give a new file a new message id")
 }
 
-/// This instant in Greenwich, as ISO 20022 writes it.
+/// Returns the current UTC time in ISO 20022 format.
 pub fn utc_now() -> String {
     let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     let day = i32::try_from(seconds / 86_400).ok().and_then(Day::from_number).unwrap_or(Day::MIN);
@@ -601,10 +608,10 @@ pub fn utc_now() -> String {
     format!("{day}T{:02}:{:02}:{:02}Z", seconds_of_day / 3_600, seconds_of_day / 60 % 60, seconds_of_day % 60)
 }
 
-/// The longest reason that is told.
+/// Maximum length of a displayed payment reason.
 const REASON_CHARACTERS_MAX: usize = 60;
 
-/// A text without line breaks and other control characters: a blank stands for them, so that no two words become one.
+/// Replaces line breaks and other control characters with a space, so that adjacent words stay separate.
 pub fn on_one_line(text: &str) -> String {
     text.split(|ch: char| ch.is_control() || ch == ' ')
         .filter(|word| !word.is_empty())
@@ -612,7 +619,8 @@ pub fn on_one_line(text: &str) -> String {
         .join(" ")
 }
 
-/// Who paid or was paid, and what for, as the payer wrote it: of the account that was credited, or of the other.
+/// Returns the counterparty and purpose as the payer wrote them, from the point of view of the credited or
+/// the debited account.
 pub fn reason(written: Option<RemittanceInfo>, is_credit: bool) -> Option<String> {
     let texts = written?.texts;
     let counterparty = if is_credit { texts.debtor.name } else { texts.creditor.name };

@@ -1,13 +1,14 @@
-//! The day on which new books begin. The first loan names it, and it stays: a business date only rises.
+//! Checks a new ledger's first business date. The first loan sets it permanently, because the business date
+//! only advances.
 
 use fen_book::loan::day_end::DAYS_AT_ONCE_MAX;
 use fen_terms::Day;
 
-/// Days to come on which books may begin.
+/// Maximum number of days in the future for a ledger's first date.
 const DAYS_AHEAD_MAX: i64 = 31;
 
-/// Why a day is hardly the one on which new books should begin; `None` where it may be. Days far back are allowed as far as one day-end
-/// closes them.
+/// Returns the reason why `first` is an implausible first business date, or `None` if it is plausible. Past
+/// dates are allowed as far back as a single day-end can close.
 pub fn implausibility(first: Day, today: Day) -> Option<String> {
     let ahead = i64::from(today.days_until(first));
     let is_near = (-DAYS_AT_ONCE_MAX..=DAYS_AHEAD_MAX).contains(&ahead);

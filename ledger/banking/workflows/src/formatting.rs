@@ -1,30 +1,32 @@
-//! Figures as people read and type them, beyond [`fen_terms::shown`]: amounts that are typed, balances, short ids, shares.
+//! Formatting and parsing for users, in addition to [`fen_terms::shown`]: entered amounts, balances, short
+//! ids and percentages.
 
 use fen_book::{Account, AccountFlags, TransferId};
 use fen_ledger::Total;
 use fen_terms::shown::{currency, decimal, unsigned_money};
 use fen_terms::{Currency, Money};
 
-/// A sum over accounts, which may be larger than any account's.
+/// Formats a total over accounts, which may exceed the range of a single account's amount.
 pub fn total(ledger: u32, total: Total) -> String {
     total.get().map_or_else(|| total.to_string(), |minor| unsigned_money(ledger, minor))
 }
 
-/// How many decimals a ledger's currency has; none where its number is no currency.
+/// Returns the decimal places of a ledger's currency, or 0 if the ledger number is not a currency.
 pub fn decimals(ledger: u32) -> u8 {
     Currency::from_number(ledger).map_or(0, Currency::decimals)
 }
 
-/// An amount in major units, `1234.50`, of a ledger's currency; in minor units. Without thousands signs, as `1,234` and
-/// `2.000` mean something else in every country.
+/// Parses an amount in major units of a ledger's currency, such as `1234.50`, into minor units. Thousands
+/// separators are not allowed, because `1,234` and `2.000` mean different things in different countries.
 pub fn amount(text: &str, ledger: u32) -> Option<u128> {
     let decimals = decimals(ledger);
-    // `2.000` may be two thousand where it comes from.
+    // `2.000` means two thousand in some locales.
     let is_unambiguous = text.split_once('.').is_none_or(|(_, fraction)| fraction.len() <= usize::from(decimals));
     Money::parse(text, decimals).filter(|_| is_unambiguous).map(Money::get)
 }
 
-/// The same with the thousands signs that figures are printed with: `1,234.50`, so that a figure can be copied from a page.
+/// Parses an amount that may have thousands separators as printed, such as `1,234.50`, so that it can be
+/// copied from a page.
 pub fn grouped_amount(text: &str, ledger: u32) -> Option<u128> {
     let ungrouped = text.replace(',', "");
     let minor = amount(&ungrouped, ledger)?;
@@ -32,17 +34,18 @@ pub fn grouped_amount(text: &str, ledger: u32) -> Option<u128> {
     is_as_printed.then_some(minor)
 }
 
-/// How an amount of a ledger's currency is written: `1234.50`.
+/// Returns an example amount in a ledger's currency: `1234.50`.
 pub fn example(ledger: u32) -> String {
     Money::new(123_450).display(decimals(ledger)).to_string()
 }
 
-/// Minor units as [`amount`] reads them again: `1234.50`.
+/// Formats minor units in the form that [`amount`] parses: `1234.50`.
 pub fn format_input(ledger: u32, minor: u128) -> String {
     Money::new(minor).display(decimals(ledger)).to_string()
 }
 
-/// An account's balance as its holder counts it: an asset of the bank's own from the debit side.
+/// Formats an account's balance from its holder's point of view. The bank's own asset accounts count debits
+/// as positive.
 pub fn balance(account: &Account) -> String {
     let is_asset = account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
     let (debits, credits) = (account.debits_posted.get(), account.credits_posted.get());
@@ -51,31 +54,32 @@ pub fn balance(account: &Account) -> String {
     format!("{sign}{}", unsigned_money(account.ledger.get(), normal_side.abs_diff(opposite_side)))
 }
 
-/// Money of a ledger with its currency, `1,234.50 CNY`.
+/// Formats an amount with its ledger's currency: `1,234.50 CNY`.
 pub fn money_in(ledger: u32, minor: u128) -> String {
     format!("{} {}", unsigned_money(ledger, minor), currency(ledger))
 }
 
-/// An id as people can read and type it: short ones in decimal, long ones as a UUID.
+/// Formats an id for users: short ids in decimal, long ones as a UUID.
 pub fn id(id: u128) -> String {
     u64::try_from(id).map_or_else(|_| uuid::Uuid::from_u128(id).to_string(), |short| short.to_string())
 }
 
-/// Reads an id: decimal, `0x` hexadecimal or a UUID.
+/// Parses an id: decimal, `0x` hexadecimal or a UUID.
 ///
 /// # Errors
-/// In words, what is wrong with it.
+/// Returns an error message if the text is not a valid id.
 pub fn parse_id(text: &str) -> Result<u128, String> {
     let text = fen_json::Json::Text(std::borrow::Cow::Borrowed(text));
     fen_json::id(&text, &fen_json::Path::Root).map_err(|error| error.reason)
 }
 
-/// Whether a transfer has a name for people: the bank's own ones have ids without meaning to them.
+/// Returns whether a transfer's id is meaningful to users. The ids of the bank's internal transfers are not.
 pub fn has_user_id(id: TransferId) -> bool {
     id.get() >> 64 != u128::from(u64::MAX)
 }
 
-/// A share in per cent with two decimals, rounded half up; nothing of nothing is none.
+/// Formats a ratio as a percentage with two decimal places, rounded half up. Returns `-` if the total is
+/// zero.
 pub fn ratio(part: i128, total: i128) -> String {
     let (Ok(part), Ok(total)) = (u128::try_from(part), u128::try_from(total)) else {
         return "-".to_owned();

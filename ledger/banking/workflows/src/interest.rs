@@ -1,7 +1,8 @@
-//! How a deposit's interest was reckoned: its terms and its history, put through the calculation of `fen interest` again.
+//! Explains a deposit's interest by rerunning the `fen interest` calculation on its terms and history.
 //!
-//! The books keep what they need for the period that runs; how earlier interest came about follows from the account's transfers. What
-//! was posted is told beside what the terms of today come to, so that a difference is seen and not explained away.
+//! The ledger stores only what it needs for the current period, so earlier interest is reconstructed from the
+//! account's transfers. The posted amount is reported next to the amount calculated from the current terms,
+//! so that any difference is visible.
 
 use fen_book::agreement::command::Correction;
 use fen_book::clearing::{POSTING_STEPS, step_id};
@@ -19,45 +20,45 @@ use fen_ledger::{Direction, Period, StatementQuery, StatementLine};
 use fen_terms::{Currency, Day};
 use std::collections::BTreeMap;
 
-/// One posting of interest, as it comes about.
+/// One interest posting and its calculation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct InterestPosting {
     /// Balances, days and rates.
     pub calculation: InterestBreakdown,
-    /// What was posted for it, corrections of later days among it; `None` where nothing was yet.
+    /// The amount posted, including later corrections. `None` if nothing has been posted yet.
     pub interest: Option<i128>,
 }
 
 /// A deposit's interest since it was opened.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct InterestReport {
-    /// Its currency.
+    /// The deposit's currency.
     pub currency: Currency,
-    /// By which product.
+    /// The deposit product.
     pub product_id: String,
-    /// Its terms.
+    /// The deposit's terms.
     pub terms: DepositTerms,
-    /// The bank's day.
+    /// The business date.
     pub today: Option<Day>,
-    /// Its postings, by day. The last one may be still to come.
+    /// The postings in date order. The last one may be in the future.
     pub postings: Vec<InterestPosting>,
 }
 
-/// Why it cannot be told.
+/// An error from explaining a deposit's interest.
 #[derive(Debug, thiserror::Error)]
 pub enum InterestError {
-    /// The account earns nothing, and never did.
+    /// The account has never earned interest.
     #[error("the account is no deposit")]
     NotADeposit,
-    /// The terms cannot be read, or reckoned by.
+    /// The terms cannot be parsed or used for the calculation.
     #[error("{0}")]
     Terms(String),
-    /// The books gave no answer.
+    /// A request to the ledger failed.
     #[error(transparent)]
     Books(#[from] ConnectionError),
 }
 
-/// A day as an answer has it.
+/// Parses a date from a response.
 fn day(text: &str) -> Result<Day, InterestError> {
     Day::parse(text).ok_or_else(|| invalid_response(&format!("'{text}' is no day")))
 }
@@ -66,27 +67,27 @@ fn invalid_response(error: &dyn core::fmt::Display) -> InterestError {
     InterestError::Terms(format!("the books' answer cannot be read: {error}"))
 }
 
-/// What an account holds for its holder.
+/// Returns the account's balance from its holder's point of view.
 fn net(balances: &Balances) -> i128 {
     let signed = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     signed(balances.credits_posted).saturating_sub(signed(balances.debits_posted))
 }
 
-/// A deposit's whole life, as its terms of today see it.
+/// A deposit's full history under its current terms.
 struct DepositHistory {
     currency: Currency,
     product_id: String,
     today: Option<Day>,
-    /// Whether it earns no more.
+    /// Whether the deposit has stopped earning interest.
     is_closed: bool,
     deposit: Deposit,
-    /// Payments that were taken back.
+    /// Reversed payments.
     reversals: Vec<TakenBack>,
-    /// What was posted, by the day that it was booked on.
+    /// Posted interest by booking date.
     posted: BTreeMap<Day, i128>,
 }
 
-/// Reads it, one transfer counting from another day than it does, if that is asked for.
+/// Loads a deposit's history, optionally overriding the value date of one transfer.
 fn read(
     books: &dyn Connection,
     account: AccountId,
@@ -100,7 +101,7 @@ fn read(
     let mut terms =
         parse_terms(&view.terms.to_string(), currency).map_err(|error| invalid_response(&error.reason))?;
     if terms.term.is_none() {
-        // Books do not know which withdrawal from savings had notice, and take none for early.
+        // The ledger does not record which savings withdrawals had notice, so it treats none as early.
         terms.early = None;
     }
     let today = books.day_end_status()?.business_date.and_then(|date| Day::from_number(date.get()));
@@ -122,7 +123,8 @@ fn read(
         let transfer_id: u128 = value.transfer_id.parse().ok()?;
         Some((transfer_id, Day::parse(&value.value_on)?))
     });
-    // Where payer and payee are on two shards, the account's history names a step of the payment.
+    // If payer and payee are on different shards, the account's history has the id of one step of the
+    // payment.
     let value_date_override = value_date_override.into_iter().flat_map(|(transfer_id, on)| {
         let steps = POSTING_STEPS.map(|step| step_id(transfer_id, step).get());
         core::iter::once(transfer_id.get()).chain(steps).map(move |id| (id, on))
@@ -130,7 +132,7 @@ fn read(
     let value_dates: BTreeMap<u128, Day> = value_dates.chain(value_date_override).collect();
     let (movements, mut reversals) = movements(books, account, &deposit, &value_dates, &mut posted)?;
     deposit.movements = movements;
-    // One of the two is still to come.
+    // Drops pairs in which the payment or its reversal is still in the future.
     reversals.retain(|reversal| today.is_none_or(|today| reversal.since() <= today));
     let (is_closed, product_id) = (closed_on.is_some(), view.product_id);
     Ok(DepositHistory { currency, product_id, today, is_closed, deposit, reversals, posted })
@@ -140,10 +142,11 @@ fn calculation_error(status: fen_deposits::DepositStatus) -> InterestError {
     InterestError::Terms(format!("{}: {status}; {}", status.field(), status.help()))
 }
 
-/// How the interest of the deposit that an account is, or was last, comes about; with a line for each day if that is asked for.
+/// Explains the interest of an account's current or most recent deposit, with one line per day if `each_day`
+/// is set.
 ///
 /// # Errors
-/// [`InterestFault`].
+/// Returns an [`InterestError`].
 pub fn explain(
     books: &dyn Connection,
     account: AccountId,
@@ -171,11 +174,11 @@ pub fn explain(
     Ok(InterestReport { currency, product_id, terms: deposit.terms, today, postings })
 }
 
-/// What the interest that is posted, and the tax on it, would have been more if a transfer had counted from a day: for terms by which
-/// that depends on the whole balance.
+/// Returns the change in posted interest and tax if a transfer had the value date `on`. Used for terms under
+/// which the change depends on the total balance.
 ///
 /// # Errors
-/// [`InterestFault`].
+/// Returns an [`InterestError`].
 pub fn correction(
     books: &dyn Connection,
     account: AccountId,
@@ -198,7 +201,7 @@ pub fn correction(
     Ok(Correction { interest: corrected.interest - current.interest, tax: corrected.tax - current.tax })
 }
 
-/// The first day whose interest is still to be posted.
+/// Returns the first day whose interest has not been posted yet.
 fn posted_through(deposit: &Deposit, today: Day) -> Day {
     let Deposit { terms, opened_on, .. } = deposit;
     let running = RunningDeposit { terms, opened_on: *opened_on, has_lowest_half_months: false };
@@ -206,8 +209,8 @@ fn posted_through(deposit: &Deposit, today: Day) -> Day {
     core::iter::successors(Some(running.first_day()), next).last().unwrap_or(*opened_on)
 }
 
-/// What came to a deposit and went, but for its own interest, which goes to `postings` by the day that it was booked on; and which of it
-/// are payments that were taken back.
+/// Returns a deposit's inflows and outflows, and the reversed payments among them. The deposit's own interest
+/// is excluded and added to `postings` by booking date.
 fn movements(
     books: &dyn Connection,
     account_id: AccountId,
@@ -274,13 +277,13 @@ fn movements(
     Ok((movements.map(|(on, amount)| Movement { on, amount, booked_on: None }).collect(), reversals))
 }
 
-/// Whether a transfer is interest, or what is taken of it.
+/// Returns whether a transfer is interest or a deduction from it.
 fn is_interest_related(id: TransferId, line: &StatementLine) -> bool {
     let code = line.transfer.code.get();
     id.get() >> 64 == u128::from(u64::MAX) && [INTEREST_CODE, TAX_CODE, PENALTY_CODE].contains(&code)
 }
 
-/// Charges are taken behind the interest of a period, and count in the next one.
+/// Returns a line's value date. Charges are debited after a period's interest and count in the next period.
 fn default_value_date(deposit: &Deposit, line: &StatementLine, booked_on: Day) -> Day {
     if line.transfer.code.get() != CHARGES_CODE {
         return booked_on;

@@ -1,11 +1,11 @@
-//! The languages that customers and clerks read: days, amounts in words, and what the books' own names are called in each.
+//! Localisation for customers and staff: dates, spelled-out amounts and translations of the ledger's terms.
 
 mod chinese;
 
 use fen_terms::Day;
 use fen_terms::shown::currency;
 
-/// A language that pages and papers are written in.
+/// A language for pages and documents.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Default, Debug)]
 pub enum Language {
     /// English.
@@ -16,7 +16,8 @@ pub enum Language {
 }
 
 impl Language {
-    /// As browsers and the bank's settings name it, `zh-Hans` or `zh`; `None` for others.
+    /// Parses a language tag from a browser or the bank's settings, such as `zh-Hans` or `zh`. Returns `None`
+    /// for unsupported languages.
     pub fn from_tag(name: &str) -> Option<Self> {
         match name.split('-').next().unwrap_or_default().to_lowercase().as_str() {
             "en" => Some(Self::English),
@@ -25,7 +26,7 @@ impl Language {
         }
     }
 
-    /// The name of the language in documents.
+    /// Returns the language tag used in documents.
     pub const fn tag(self) -> &'static str {
         match self {
             Self::English => "en",
@@ -33,7 +34,7 @@ impl Language {
         }
     }
 
-    /// `2 March 2026`, `2026年3月2日`.
+    /// Formats a date: `2 March 2026`, `2026年3月2日`.
     pub fn day(self, day: Day) -> String {
         const MONTHS: [&str; 12] = [
             "January",
@@ -59,7 +60,7 @@ impl Language {
         }
     }
 
-    /// An amount in words, as it stands on receipts: what was written cannot be changed by a stroke.
+    /// Spells out an amount as on receipts, so that it cannot be altered with a pen stroke.
     pub fn spell_amount(self, ledger: u32, minor: u128) -> String {
         let decimals = fen_terms::Currency::from_number(ledger).map_or(0, fen_terms::Currency::decimals);
         let unit = 10_u128.pow(u32::from(decimals));
@@ -74,7 +75,7 @@ impl Language {
     }
 }
 
-/// `one thousand two hundred and five`.
+/// Spells out a number in English: `one thousand two hundred and five`.
 fn english(number: u128) -> String {
     const SMALL: [&str; 20] = [
         "zero",
@@ -123,7 +124,7 @@ fn english(number: u128) -> String {
     format!("{} {name}{rest}", english(number / size))
 }
 
-/// `人民币壹仟贰佰元伍角整`, in the figures that are used on cheques.
+/// Spells out an amount in the financial numerals used on cheques: `人民币壹仟贰佰元伍角整`.
 fn chinese_money(ledger: u32, decimals: u8, units: u128, fraction: u128) -> String {
     let name = match currency(ledger).as_str() {
         "CNY" => "人民币".to_owned(),
@@ -145,7 +146,7 @@ fn chinese_money(ledger: u32, decimals: u8, units: u128, fraction: u128) -> Stri
     }
 }
 
-/// A whole number in the figures that are used on cheques.
+/// Spells out an integer in the financial numerals used on cheques.
 fn chinese_number(number: u128) -> String {
     const NUMERALS: [char; 10] = ['零', '壹', '贰', '叁', '肆', '伍', '陆', '柒', '捌', '玖'];
     const PLACES: [&str; 4] = ["", "拾", "佰", "仟"];
@@ -177,7 +178,7 @@ fn chinese_number(number: u128) -> String {
     out
 }
 
-/// A name of the books' own, `special_mention` or `written off`, as people read it.
+/// Returns the display name of a ledger term such as `special_mention` or `written off`.
 pub fn term(language: Language, name: &str) -> String {
     let found = match language {
         Language::English => None,

@@ -1,22 +1,24 @@
-//! What people do to a bank's books, and how they read them: the same for the commands of `fen` and for the console.
+//! User-level operations on a bank's ledger and their presentation, shared by the `fen` commands and the
+//! console.
 //!
-//! | module | has |
+//! | module | contents |
 //! |---|---|
-//! | [`figures`] | amounts, ids and counts as people read and type them |
-//! | [`order`] | an order sent as `fen exec` sends it, and what became of it |
-//! | [`payment`] | payments, reservations and their ends, as orders |
-//! | [`repayment`] | repayments of loans |
-//! | [`loan`] | a loan as `lookup_loans` writes it, read again |
-//! | [`agreement`] | what an account earns, and what its money may be spent on |
-//! | [`interest`] | how a deposit's interest was reckoned |
-//! | [`language`] | days, amounts in words and the books' own names in each language |
-//! | [`credit`] | credit decisions: recorded, and paid out in the same call |
+//! | [`formatting`] | formatting and parsing of amounts, ids and counts |
+//! | [`order`] | sending a command as `fen exec` does, and its outcome |
+//! | [`payment`] | commands for payments and for creating, posting and voiding reservations |
+//! | [`repayment`] | loan repayments |
+//! | [`loan`] | parsing a loan from the output of `lookup_loans` |
+//! | [`agreement`] | an account's interest terms and spending restrictions |
+//! | [`interest`] | how a deposit's interest was calculated |
+//! | [`language`] | localised dates, spelled-out amounts and ledger terms |
+//! | [`credit`] | credit decisions, recorded and disbursed in one call |
 //! | [`customer`] | a customer's accounts and loans |
-//! | [`files`] | payment files: looked at, submitted, released, carried out, answered |
-//! | [`first_day`] | whether new books may begin on a day |
-//! | [`day_end`] | business days, closed with the files that are due on them |
+//! | [`files`] | payment files: check, submit, approve, execute, report |
+//! | [`first_day`] | whether a new ledger may start on a given date |
+//! | [`day_end`] | closing business days, along with the files due on them |
 //!
-//! **Deliberately absent.** Sentences: who asks has them, a terminal others than a page.
+//! **Deliberately not included.** User-facing wording. Callers supply it, because a terminal and a web page
+//! need different text.
 
 pub mod agreement;
 pub mod credit;

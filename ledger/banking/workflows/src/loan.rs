@@ -1,12 +1,12 @@
-//! Loans as commands and pages show them.
+//! Loan details as shown by commands and pages.
 
 pub use fen_json::responses::Minor;
 pub use fen_json::loan_reply::{ComponentAmounts, LoanResponse, InstalmentView};
 
 use fen_terms::{AnnualCost, Draw, Money, Schedule, Terms};
 
-/// What a loan of these terms costs its borrower a year: all that is lent, and each row of its schedule on its day. Nothing where less
-/// is paid back than was lent.
+/// Returns the borrower's annual cost of a loan, from all disbursements and each schedule row on its due
+/// date. Returns `None` if less is repaid than was lent.
 pub fn annual_cost(terms: &Terms, schedule: &Schedule) -> Option<AnnualCost> {
     let single_draw = [Draw { on: terms.disbursed_on, amount: terms.principal }];
     let draws = if terms.disbursements.is_empty() { &single_draw[..] } else { &terms.disbursements[..] };

@@ -1,4 +1,4 @@
-//! An order made of what people type, sent as `fen exec` sends it, and what became of it.
+//! Builds a command from user input, sends it as `fen exec` does, and returns its outcome.
 
 use fen_book::agreement::command::{AgreementCommand, AgreementOrder};
 use fen_book::loan::command::{LoanCommand, LoanReply};
@@ -11,55 +11,55 @@ use std::fmt::Display;
 use thiserror::Error;
 use uuid::Uuid;
 
-/// What became of an order.
+/// The outcome of a command.
 #[derive(Clone, PartialEq, Debug)]
 pub struct CommandOutcome {
-    /// Its status by name: done, or why not.
+    /// The status name: success, or the reason for rejection.
     pub status: String,
-    /// The whole result, for machines.
+    /// The full result, in machine-readable form.
     pub result: Value,
 }
 
 impl CommandOutcome {
-    /// Whether it was done, now or by the same order before.
+    /// Returns whether the command succeeded, now or on an earlier attempt.
     pub fn is_done(&self) -> bool {
         self.status == "created" || self.is_duplicate()
     }
 
-    /// Whether the same order was done before, and nothing was done again. An account that was opened with another limit is open all the
-    /// same: people are told which limit it has.
+    /// Returns whether the command had already been executed, so that this attempt had no effect. An account
+    /// that exists with a different limit counts as open, and the user is shown its actual limit.
     pub fn is_duplicate(&self) -> bool {
         matches!(&*self.status, "exists" | "exists_with_different_limit")
     }
 }
 
-/// Why an order has no outcome.
+/// An error that left a command without an outcome.
 #[derive(Clone, Debug, Error)]
 pub enum OrderError {
-    /// It is no order: a field is wrong.
+    /// The command has an invalid field.
     #[error("{field}: {reason}")]
     Field {
-        /// By the name of `fen exec`.
+        /// The field's name in `fen exec`.
         field: String,
-        /// In words.
+        /// Description of the problem.
         reason: String,
     },
-    /// The books gave no answer, or the order itself is refused.
+    /// The ledger request failed, or the command as a whole was rejected.
     #[error(transparent)]
     Books(#[from] ConnectionError),
-    /// The answer cannot be read.
+    /// The response cannot be parsed.
     #[error("the answer cannot be read: {0}")]
     InvalidResponse(String),
 }
 
-/// Sends an order and gives its first result, whatever it is.
+/// Sends a command and returns its first result, whatever the status.
 ///
 /// # Errors
-/// Where it has no outcome; sent again under the same ids, it is done once.
+/// Returns an error if there is no outcome. A retry with the same ids is idempotent.
 pub fn execute(books: &dyn Connection, order: &Value) -> Result<CommandOutcome, OrderError> {
     let line = order.to_string();
     let field_error = |field, reason| OrderError::Field { field, reason };
-    // Looked at here, so that a wrong field is told alike wherever the books are.
+    // Validated here, so that an invalid field gives the same error for local and remote ledgers.
     let json = fen_json::parse(&line).map_err(|error| field_error(String::new(), error.to_string()))?;
     let order = fen_json::command::parse_command(&json).map_err(|error| field_error(error.field, error.reason))?;
     let reply = books.execute_parsed(&line, order)?;
@@ -74,18 +74,19 @@ pub fn execute(books: &dyn Connection, order: &Value) -> Result<CommandOutcome, 
     Ok(CommandOutcome { status, result })
 }
 
-/// Posts transfers and gives the first one's result. The orders themselves travel: there is no JSON of them on the way.
+/// Posts transfers and returns the first one's result. The transfers are sent directly, without JSON
+/// encoding.
 ///
 /// # Errors
-/// As [`ask`].
+/// Same as [`execute`].
 pub fn pay(books: &dyn Connection, transfers: &[Transfer]) -> Result<CommandOutcome, OrderError> {
     first_outcome(&books.create_transfers(transfers)?)
 }
 
-/// The same with an event of a loan.
+/// Sends a loan event directly and returns its result.
 ///
 /// # Errors
-/// As [`ask`].
+/// Same as [`execute`].
 pub fn execute_loan_command(books: &dyn Connection, order: LoanOrder) -> Result<CommandOutcome, OrderError> {
     match books.execute_loan_command(&LoanCommand::Orders(vec![order]))? {
         LoanReply::Orders(outcomes) => first_outcome(&outcomes),
@@ -93,10 +94,10 @@ pub fn execute_loan_command(books: &dyn Connection, order: LoanOrder) -> Result<
     }
 }
 
-/// The same with what is agreed on an account.
+/// Sends an account agreement command directly and returns its result.
 ///
 /// # Errors
-/// As [`ask`].
+/// Same as [`execute`].
 pub fn execute_agreement_command(books: &dyn Connection, order: AgreementOrder) -> Result<CommandOutcome, OrderError> {
     let command = AgreementCommand::Orders(vec![order]).encode();
     let Reply::Agreements(outcomes) = books.execute(Body::Agreements(command))? else {
@@ -115,21 +116,23 @@ fn first_outcome<S: Display>(outcomes: &[Outcome<S>]) -> Result<CommandOutcome, 
     Ok(CommandOutcome { result: json!({"timestamp": timestamp.get(), "status": status}), status })
 }
 
-/// An id for who gives none: it rises with time and is nobody else's.
+/// Generates a unique, time-ordered id for callers that do not supply one.
 pub fn new_id() -> u128 {
     Uuid::now_v7().as_u128()
 }
 
-/// A short id, for accounts and loans, that people read out and spreadsheets keep: 15 digits, milliseconds since 1970 and two of
-/// chance. It follows from an id of [`new_id`], so that a form which is sent twice names one thing. Another one may have it.
+/// Derives a short account or loan number that can be read aloud and survives spreadsheets: 15 digits, made
+/// of the milliseconds since 1970 and two random digits. It is a function of an id from [`new_id`], so a form
+/// submitted twice yields the same number. It is not guaranteed to be unique.
 pub fn short_number(id: u128) -> u128 {
     (id >> 80) * 100 + (id & u128::from(u32::MAX)) % 100
 }
 
-/// The number of the loan that an event begins: the same one for the same event. One that another loan has is passed by.
+/// Returns the number for the loan that an event opens, which is always the same for a given event. Numbers
+/// used by other loans are skipped.
 ///
 /// # Errors
-/// As [`Connection::read`].
+/// Same as [`Connection::read`].
 pub fn loan_number_for(books: &dyn Connection, event: u128) -> Result<u128, ConnectionError> {
     let mut number = short_number(event);
     loop {

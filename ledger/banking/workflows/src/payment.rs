@@ -1,7 +1,7 @@
-//! Payments between accounts, reservations and what ends them.
+//! Payments between accounts, and reservations with their posting and voiding.
 //!
-//! **Invariant.** What follows from a payment or a reservation has an id that follows from its id: however often, and by whomever, it
-//! is asked for, it is done once.
+//! **Invariant.** Every follow-up to a payment or reservation has an id derived from the original's id, so it
+//! executes once regardless of how often or by which client it is requested.
 
 use crate::order::{OrderError, CommandOutcome, execute_agreement_command, pay};
 use fen_accounting::{AccountingError, exchange};
@@ -18,30 +18,30 @@ use fen_book::{
 use fen_connection::{ConnectionError, Connection, question};
 use fen_payments::ids::{FileIds, reversal};
 
-/// The code of a payment that has none of its own.
+/// The default payment code.
 const DEFAULT_CODE: u16 = 1;
 
-/// A payment, or one to be.
+/// A payment order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PaymentOrder {
-    /// Names it, so that it is made once.
+    /// The idempotency key.
     pub id: u128,
-    /// The account that pays.
+    /// The account to debit.
     pub from: u128,
-    /// The account that is paid.
+    /// The account to credit.
     pub to: u128,
-    /// In minor units.
+    /// The amount in minor units.
     pub amount: u128,
     /// The accounts' currency.
     pub ledger: u32,
-    /// The bank's own number for this kind of payment.
+    /// The bank's code for this kind of payment.
     pub code: u16,
-    /// The bank's own reference; 0 for none.
+    /// The bank's reference, or 0 for none.
     pub reference: u128,
 }
 
 impl PaymentOrder {
-    /// Pays.
+    /// Builds the transfer for an immediate payment.
     pub fn pay(&self) -> Transfer {
         Transfer {
             id: TransferId::new(self.id),
@@ -55,10 +55,10 @@ impl PaymentOrder {
         }
     }
 
-    /// Reserves: for so many seconds, or with 0 until it is paid or released.
+    /// Builds a reservation that expires after `seconds`. With 0, it lasts until it is posted or voided.
     ///
     /// # Errors
-    /// Where that is longer than a reservation can last.
+    /// Returns an error if `seconds` exceeds the maximum timeout.
     pub fn reserve(&self, seconds: u64) -> Result<Transfer, OrderError> {
         let timeout = u32::try_from(seconds).map_err(|_| OrderError::Field {
             field: "timeout".to_owned(),
@@ -68,36 +68,37 @@ impl PaymentOrder {
     }
 }
 
-/// What ends a reservation, with its id.
+/// Builds the transfer that resolves a reservation, and returns it with its id.
 fn resolve(reservation: u128, label: &str, flags: TransferFlags, minor: u128) -> (u128, Transfer) {
     let id = FileIds::derived(reservation, label);
     let (pending_id, amount) = (TransferId::new(reservation), Amount::new(minor));
     (id, Transfer { id: TransferId::new(id), pending_id, amount, flags, ..Transfer::default() })
 }
 
-/// Pays so much of what was reserved, and releases the rest; with the payment's id.
+/// Posts `minor` units of a reservation and releases the rest. Returns the transfer with its id.
 pub fn post(reservation: u128, minor: u128) -> (u128, Transfer) {
     resolve(reservation, "post", TransferFlags::POST_PENDING_TRANSFER, minor)
 }
 
-/// The payment that [`post`] made of a reservation, if it did.
+/// Returns the payment that [`post`] made from a reservation, if any.
 ///
 /// # Errors
-/// As [`Connection::read`].
+/// Same as [`Connection::read`].
 pub fn posted(books: &dyn Connection, reservation: u128) -> Result<Option<Transfer>, ConnectionError> {
     books.transfer(TransferId::new(FileIds::derived(reservation, "post")))
 }
 
-/// Releases what was reserved; with the release's id.
+/// Voids a reservation. Returns the transfer with its id.
 pub fn release(reservation: u128) -> (u128, Transfer) {
     resolve(reservation, "void", TransferFlags::VOID_PENDING_TRANSFER, 0)
 }
 
-/// Takes back what a payment is part of, once: all legs of an exchange; of a sale of a receivable the part as well as its price; else the
-/// payment itself. With the id of the first transfer that does, and what became of it.
+/// Idempotently reverses the operation that a payment belongs to: all legs of an exchange, both the share and
+/// the price of a receivable sale, or otherwise the payment itself. Returns the id of the first reversing
+/// transfer and its outcome.
 ///
 /// # Errors
-/// As [`pay`].
+/// Same as [`pay`].
 pub fn reverse(books: &dyn Connection, payment: &Transfer) -> Result<(u128, CommandOutcome), OrderError> {
     let mut rejected_attempts = 0;
     loop {
@@ -109,12 +110,13 @@ pub fn reverse(books: &dyn Connection, payment: &Transfer) -> Result<(u128, Comm
     }
 }
 
-/// The ids of what may have taken a payment back, as far as one looks.
+/// Returns the ids that a payment's reversal may have, up to the search limit.
 pub fn reversal_ids(payment: u128) -> Vec<TransferId> {
     (0..8).map(|rejected_attempts| further_reversal_id(TransferId::new(payment), rejected_attempts)).collect()
 }
 
-/// Takes a payment back with all that belongs to it, after so many tries that were refused.
+/// Makes one attempt to reverse a payment and everything that belongs to it. `rejected_attempts` is the
+/// number of previously rejected attempts.
 fn try_reverse(
     books: &dyn Connection,
     payment: &Transfer,
@@ -136,7 +138,7 @@ fn try_reverse(
             AgreementOrder { account_id: AccountId::ZERO, effective_on: BusinessDate::default(), act: sale };
         return Ok((id.get(), execute_agreement_command(books, order)?));
     }
-    // What takes a late entry back is none: it counts on the day on which it is booked.
+    // The reversal of a backdated entry is not itself backdated: it takes effect on its booking date.
     let code = if payment.code.get() == LATE_ENTRY_CODE { Code::new(DEFAULT_CODE) } else { payment.code };
     let reversal = Transfer {
         id,
@@ -152,8 +154,9 @@ fn try_reverse(
     Ok((id.get(), pay(books, &[reversal])?))
 }
 
-/// Why a transfer is not taken back: it paid nothing, or the books made it by themselves. Then it follows from terms or from the end of a day, and the next day-end
-/// goes on from there. Its id has an upper half of all ones.
+/// Returns the reason why a transfer cannot be reversed: it moved no money, or the ledger generated it. A
+/// generated transfer results from terms or from a day-end, and the next day-end builds on it. The upper half
+/// of its id is all ones.
 fn irreversible_reason(payment: &Transfer) -> Option<&'static str> {
     if payment.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER)) {
         return Some("this reserved money or released it: nothing was paid that could go back");
@@ -182,7 +185,8 @@ fn books_error(error: AccountingError) -> ConnectionError {
     }
 }
 
-/// Of which receivable a payment bought how much, if it did. One that took a sale back names that sale's payment instead.
+/// Returns the receivable and the amount that a payment bought, if it was a sale. A reversal of a sale refers
+/// to that sale's payment instead of the receivable.
 fn sold_share(books: &dyn Connection, payment: &Transfer) -> Result<Option<(u128, Amount)>, ConnectionError> {
     if payment.code.get() != SALE_CODE || payment.user_data_128 == 0 {
         return Ok(None);
@@ -199,7 +203,7 @@ fn sold_share(books: &dyn Connection, payment: &Transfer) -> Result<Option<(u128
     Ok(sale.map(|sale| (receivable, Amount::new(sale.amount.0))))
 }
 
-/// Takes a loan's event back, as of its own day; with the reversal's id.
+/// Builds the reversal of a loan event, effective on the event's own date. Returns it with its id.
 pub fn reverse_event(event: u128) -> (u128, LoanOrder) {
     let id = reversal(event);
     let act = LoanAction::Reverse { event_id: event };
@@ -247,7 +251,7 @@ mod tests {
         let entry =
             late::entry(TransferId::new(9), accounts, (50_000, 156), Day::parse("2027-01-15").unwrap());
         assert_eq!(pay(books, &[entry]).unwrap().status, "created");
-        // What it counts on is closed by now, too.
+        // The entry's effective date is now in a closed period too.
         run(json!({"op": "close_period", "through": "2027-01-31"}));
         for status in ["created", "exists"] {
             let (reversal, outcome) = reverse(books, &entry).unwrap();

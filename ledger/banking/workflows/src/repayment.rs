@@ -1,44 +1,45 @@
-//! A repayment, as people ask for one: a sum, what is due, or all that is owed.
+//! Loan repayments as users request them: a fixed amount, the amount due, or the full balance.
 //!
-//! **Invariant.** Sent again under the same id it is done once, also where it has settled the loan and nothing is owed any more.
+//! **Invariant.** A retry with the same id is idempotent, even if the first attempt settled the loan and
+//! nothing is owed any more.
 
 use crate::order::{OrderError, CommandOutcome, execute};
 use fen_connection::Connection;
 use fen_terms::Day;
 use serde_json::{Value, json};
 
-/// How much is repaid.
+/// The amount to repay.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RepaymentAmount {
-    /// What is due on the day.
+    /// The amount due on the day.
     Due,
-    /// All that is owed: it settles the loan.
+    /// The full balance, which settles the loan.
     All,
-    /// So much, in minor units.
+    /// A fixed amount in minor units.
     Minor(u128),
 }
 
-/// A repayment of a loan.
+/// A loan repayment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Repayment {
-    /// Names it, so that it is done once.
+    /// The idempotency key.
     pub id: u128,
     /// The loan.
     pub loan: u128,
-    /// How much.
+    /// The amount to repay.
     pub sum: RepaymentAmount,
-    /// The account that pays; the loan's own where none is named.
+    /// The account to debit. Defaults to the loan's own account.
     pub from: Option<u128>,
-    /// The day it counts from; the business date where none is named.
+    /// The effective date. Defaults to the business date.
     pub on: Option<Day>,
 }
 
 impl Repayment {
-    /// Repays. `payoff` is what settles the loan today, in minor units: who pays that much settles it, and pays no interest of days
-    /// to come.
+    /// Sends the repayment. `payoff` is today's payoff amount in minor units. Paying that much settles the
+    /// loan, with no interest for future days.
     ///
     /// # Errors
-    /// As [`ask`].
+    /// Same as [`execute`].
     pub fn send(&self, books: &dyn Connection, payoff: i128) -> Result<CommandOutcome, OrderError> {
         let payoff = u128::try_from(payoff).unwrap_or(0);
         let (settles, amount) = match self.sum {
@@ -50,13 +51,13 @@ impl Repayment {
         let amount = amount.to_string();
         let outcome = execute(books, &self.command(first, &amount))?;
         if outcome.status == "exists_with_different_op" {
-            // Sent again, it finds the loan as it left it, and is the other order.
+            // A retry sees the loan as the first attempt left it, and so picks the other operation.
             return execute(books, &self.command(other, &amount));
         }
         Ok(outcome)
     }
 
-    /// What this very repayment came to, if it was made before.
+    /// Returns the amount of this repayment if it has already been executed.
     fn previously_repaid(&self, books: &dyn Connection) -> Result<Option<u128>, OrderError> {
         Ok(books.moved(self.loan, vec![self.id])?.amounts.first().copied().flatten())
     }

@@ -1,4 +1,4 @@
-//! All accounts, and the limits of those that have one.
+//! The table of all accounts and their limits.
 
 use crate::account::{Account, AccountFlags};
 use crate::home::{Home, Slots, home};
@@ -8,29 +8,30 @@ use crate::slots::{SlotIndex, hash_of};
 use std::collections::BTreeMap;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// How far an account may go beyond its flag's rule: an overdraft, or a credit limit.
+/// The amount by which an account may exceed its flag's balance constraint: an overdraft or a credit limit.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct LimitRecord {
-    /// In minor units.
+    /// The limit in minor units.
     pub limit: Amount,
-    /// Whose.
+    /// The account's slot.
     pub slot: AccountSlot,
-    /// Keeps the record a multiple of its alignment. The first is 1 while the limit is the one with which the account was opened, since
-    /// behaviour version 5.
+    /// Pads the record to a multiple of its alignment. Since behaviour version 5, the first element is 1
+    /// while the account still has its opening limit.
     pub reserved: [u32; 3],
 }
 
 const AS_OPENED: [u32; 3] = [1, 0, 0];
 
-/// **Invariants.** Slots are dense and in order of stamps. An account has a limit record if and only if its flags
-/// carry [`AccountFlags::HAS_LIMIT`].
+/// **Invariants.** Slots are dense and in timestamp order. An account has a limit record if and only if its
+/// flags include [`AccountFlags::HAS_LIMIT`].
 pub struct Accounts {
     pub(crate) table: PagedTable<Account, { per_page::<Account>() }>,
     pub(crate) limits: PagedTable<LimitRecord, { per_page::<LimitRecord>() }>,
     index: SlotIndex,
     limit_of: BTreeMap<AccountSlot, usize>,
-    /// On a shard that was parted: the slots that it serves. The accounts of others stay where they are, and are not found.
+    /// The slots that this shard serves, if it has been split. Accounts in other slots remain in the table,
+    /// but lookups do not find them.
     pub(crate) served: Option<Box<Slots>>,
 }
 
@@ -45,7 +46,7 @@ impl Accounts {
         }
     }
 
-    /// Puts the tables of a checkpoint into service, with the index of their ids; the other one is made anew.
+    /// Restores from a checkpoint's tables and id index. The limit index is rebuilt.
     pub(crate) fn restore(
         table: PagedTable<Account, { per_page::<Account>() }>,
         limits: PagedTable<LimitRecord, { per_page::<LimitRecord>() }>,
@@ -55,23 +56,23 @@ impl Accounts {
         Self { table, limits, index, limit_of, served: None }
     }
 
-    /// How many accounts there are.
+    /// Returns the number of accounts.
     pub fn len(&self) -> usize {
         self.table.len()
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no accounts.
     pub fn is_empty(&self) -> bool {
         self.table.is_empty()
     }
 
-    /// Where the account with this id lives.
+    /// Returns the slot of the account with this id.
     #[inline]
     pub fn slot_of(&self, id: AccountId) -> Option<AccountSlot> {
         self.any_slot_of(id).filter(|_| self.serves(id))
     }
 
-    /// Whether an account is this book's to serve; all are, but on a shard that was parted.
+    /// Returns whether this book serves the account. Always true unless the shard has been split.
     #[inline]
     pub fn serves(&self, id: AccountId) -> bool {
         self.served.as_ref().is_none_or(|served| match home(id) {
@@ -80,7 +81,8 @@ impl Accounts {
         })
     }
 
-    /// As [`Accounts::slot_of`], also of accounts that another shard serves: the journal names them all.
+    /// Like [`Accounts::slot_of`], but includes accounts served by another shard, because the journal refers
+    /// to all of them.
     #[inline]
     pub fn any_slot_of(&self, id: AccountId) -> Option<AccountSlot> {
         self.index
@@ -88,19 +90,19 @@ impl Accounts {
             .map(AccountSlot::new)
     }
 
-    /// Looks ahead: the entry at an id's home in the index.
+    /// Prefetches the index entry at an id's home position.
     #[inline]
     pub(crate) fn peek(&self, hash: u32) -> u64 {
         self.index.peek(hash)
     }
 
-    /// Looks ahead: the slot that most likely is the id's.
+    /// Returns the most likely slot for an id, for prefetching.
     #[inline]
     pub(crate) fn candidate(&self, hash: u32) -> AccountSlot {
         AccountSlot::new(self.index.candidate(hash).unwrap_or(0))
     }
 
-    /// Looks ahead: part of the account in a slot, so that it is in cache.
+    /// Prefetches part of the account in a slot into the cache.
     #[inline]
     pub(crate) fn peek_account(&self, slot: AccountSlot) -> u64 {
         let slot = slot_to_index(slot);
@@ -113,7 +115,7 @@ impl Accounts {
             ^ u64::from(account.debits_posted.is_zero())
     }
 
-    /// The account in a slot, as the book keeps it.
+    /// Returns the internal record of the account in a slot.
     #[inline]
     pub fn get(&self, slot: AccountSlot) -> &Account {
         self.table.get(slot_to_index(slot))
@@ -124,7 +126,7 @@ impl Accounts {
         self.table.get_mut(slot_to_index(slot))
     }
 
-    /// The limit of an account; zero where it has none.
+    /// Returns an account's limit, or zero if it has none.
     pub fn limit(&self, slot: AccountSlot) -> Amount {
         self.limit_of.get(&slot).map_or(Amount::ZERO, |position| self.limits.get(*position).limit)
     }
@@ -141,14 +143,15 @@ impl Accounts {
         }
     }
 
-    /// Remembers that an account was opened with the limit that it has.
+    /// Records that an account's current limit is the one it was opened with.
     pub(crate) fn mark_opening_limit(&mut self, slot: AccountSlot) {
         if let Some(position) = self.limit_of.get(&slot) {
             self.limits.get_mut(*position).reserved = AS_OPENED;
         }
     }
 
-    /// Whether an account was surely not opened with this limit, which is not zero: it never had one, or still has its first.
+    /// Returns whether an account was definitely not opened with this non-zero limit: it never had a limit,
+    /// or still has a different opening limit.
     pub(crate) fn was_opened_without(&self, limit: Amount, slot: AccountSlot) -> bool {
         self.limit_of
             .get(&slot)
@@ -156,19 +159,19 @@ impl Accounts {
             .is_none_or(|record| record.limit != limit && record.reserved == AS_OPENED)
     }
 
-    /// Opens an account whose id is not known yet.
+    /// Opens an account. The id must not exist yet.
     pub(crate) fn open(&mut self, account: Account) -> AccountSlot {
         let slot = index_to_slot(self.table.push(account));
         self.index.insert(hash_of(account.id.get()), slot.get());
         slot
     }
 
-    /// The stamp of the newest account; zero where there is none.
+    /// Returns the timestamp of the newest account, or zero if there is none.
     pub fn last_stamp(&self) -> Timestamp {
         self.table.len().checked_sub(1).map_or(Timestamp::ZERO, |last| self.table.get(last).timestamp)
     }
 
-    /// The first slot whose account is stamped `stamp` or later.
+    /// Returns the first slot whose account has a timestamp of `timestamp` or later.
     pub fn slot_at_stamp(&self, timestamp: Timestamp) -> usize {
         let (mut low, mut high) = (0usize, self.table.len());
         while low < high {
@@ -182,26 +185,26 @@ impl Accounts {
         low
     }
 
-    /// Whether an account bears exactly this stamp.
+    /// Returns whether any account has exactly this timestamp.
     pub fn has_stamp(&self, timestamp: Timestamp) -> bool {
         let slot = self.slot_at_stamp(timestamp);
         slot < self.table.len() && self.table.get(slot).timestamp == timestamp
     }
 }
 
-/// A slot as an index.
+/// Converts a slot to an index.
 #[inline]
 pub(crate) fn slot_to_index(slot: AccountSlot) -> usize {
     usize::try_from(slot.get()).unwrap_or(usize::MAX)
 }
 
-/// An index as a slot.
+/// Converts an index to a slot.
 #[inline]
 pub(crate) fn index_to_slot(index: usize) -> AccountSlot {
     AccountSlot::new(u32::try_from(index).expect("a shard holds fewer than 2^32 accounts"))
 }
 
-/// What a client sees of an account: without the book's own marks.
+/// Returns the client's view of an account, with internal fields cleared.
 pub fn shown(account: &Account) -> Account {
     Account { reserved: 0, flags: account.flags.without(AccountFlags::INTERNAL), ..*account }
 }

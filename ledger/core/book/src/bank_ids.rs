@@ -1,33 +1,34 @@
-//! The transfers that the bank itself makes: their ids, and who may ask for them.
+//! Ids of the transfers that the bank itself creates, and who may use them.
 //!
-//! What a loan event or a day-end posts beyond the transfer that bears the event's own id has an id of the bank's own:
-//! its stamp, under an upper half of all ones. No two such transfers bear one stamp, so nothing but a client's choice
-//! could take such an id before the bank does; therefore clients are refused them. All other ids under that upper half
-//! (stamps keep the top bit free) are as free as any. Tested by the scripts that walk the statuses in order.
+//! A loan event or day-end may post transfers in addition to the one with the event's own id. These get a
+//! reserved id: the transfer's timestamp, with an upper half of all ones. Timestamps are unique, so only a
+//! client could use such an id before the bank does; clients are therefore not allowed to. All other ids with
+//! that upper half (timestamps never set the top bit) remain available. Covered by the scripts that test the
+//! statuses in order.
 
 use crate::quantity::{TIMESTAMP_MAX, Timestamp, TransferId};
 
-/// The upper half of what is the bank's own.
+/// The upper half of the bank's reserved ids.
 pub(crate) const ONES: u128 = 0xffff_ffff_ffff_ffff;
 
-/// Who asks for a transfer or a loan event.
+/// The originator of a transfer or loan event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Originator {
     /// The sender of the command.
     Client,
-    /// The book, for what a loan event or a day-end comes to.
+    /// The book itself, for the postings of a loan event or day-end.
     Bank,
 }
 
 impl Originator {
-    /// Whether an id is one that the asker may not choose.
+    /// Returns whether this originator is not allowed to use the id.
     #[inline]
     pub(crate) fn is_denied(self, id: u128) -> bool {
         self == Self::Client && is_bank_id(id)
     }
 }
 
-/// The id of a transfer that the bank itself makes.
+/// Returns the id of a transfer that the bank itself creates.
 pub(crate) fn bank_id(timestamp: Timestamp) -> TransferId {
     TransferId::new(ONES << 64 | u128::from(timestamp.get()))
 }
@@ -36,19 +37,19 @@ pub(crate) fn is_bank_id(id: u128) -> bool {
     id >> 64 == ONES && id & ONES <= u128::from(TIMESTAMP_MAX.get())
 }
 
-/// The highest ids of clients and of the bank in a set: ids that rise with time are known to be new without a look-up,
-/// and neither's hide the other's.
+/// The highest client id and the highest bank id in a set. Ids that increase over time are recognised as new
+/// without a lookup; the two kinds are tracked separately so that neither masks the other.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct HighestIds([u128; 2]);
 
 impl HighestIds {
-    /// Whether an id lies above all of its kind.
+    /// Returns whether `id` is greater than every recorded id of its kind.
     #[inline]
     pub(crate) fn is_below(self, id: u128) -> bool {
         id > self.0[usize::from(id >> 64 == ONES)]
     }
 
-    /// Notes an id of the set.
+    /// Records an id in the set.
     #[inline]
     pub(crate) fn record(&mut self, id: u128) {
         let highest = &mut self.0[usize::from(id >> 64 == ONES)];

@@ -1,11 +1,11 @@
-//! The book: accounts, open pending transfers and the in-memory tail of the journal, changed by commands only.
+//! The book: accounts, open pending transfers and the in-memory tail of the journal. Only commands modify it.
 //!
-//! This is the state and what reads it; `apply` changes it, command by command.
+//! This module holds the state and its accessors; `apply` modifies it one command at a time.
 //!
-//! **Invariants.** After every command debits equal credits, posted and pending, in every ledger; the pending
-//! balances of an account are the sum of its open pending transfers; a closed account stays closed until the
-//! pending transfer that closed it ends. Deliberately absent: any clock, disk or thread, and any `Result`: a
-//! refusal is a status, a broken rule is a panic that stops the node.
+//! **Invariants.** After every command, debits equal credits in every ledger, both posted and pending. An
+//! account's pending balances are the sum of its open pending transfers. A closed account stays closed until
+//! the pending transfer that closed it ends. The book deliberately uses no clock, disk, thread or `Result`: a
+//! rejection is a status, and a violated invariant is a panic that stops the node.
 
 use crate::account::Balances;
 use crate::accounts::Accounts;
@@ -26,40 +26,40 @@ use crate::tail::Tail;
 use crate::transfer::Transfer;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// See the module's words.
+/// The in-memory state machine. See the module documentation.
 pub struct Book {
     pub(crate) accounts: Accounts,
     pub(crate) pendings: Pendings,
     pub(crate) tail: Tail,
-    /// Products, loans, the business date.
+    /// Products, loans and the business date.
     pub(crate) loans: Loans,
-    /// Accounts that earn.
+    /// Interest-bearing accounts.
     pub(crate) deposits: Deposits,
-    /// What accounts' money may be spent on.
+    /// Spending restrictions on accounts.
     pub(crate) purposes: Purposes,
     /// Credit decisions.
     pub(crate) decisions: Decisions,
-    /// Whom transfers of the present command pay on other shards.
+    /// The payees on other shards of the current command's transfers.
     pub(crate) remote_payees: BTreeMap<TransferId, RemotePayee>,
-    /// Which transfers of the present command pay what is due of a claim on another shard.
+    /// The current command's transfers that pay an amount due on a claim on another shard.
     pub(crate) remote_claim_payments: BTreeSet<TransferId>,
-    /// Which transfers of the present command are steps of payments over shards.
+    /// The current command's transfers that are steps of cross-shard payments.
     pub(crate) payment_steps: BTreeMap<TransferId, PaymentStep>,
-    /// Whether transfers of the present command may be steps of payments between shards.
+    /// Whether the current command's transfers may be steps of cross-shard payments.
     pub(crate) is_cross_shard: bool,
-    /// Claims on accounts, and who holds them.
+    /// Claims against accounts, and their holders.
     pub(crate) receivables: Receivables,
     /// Payment files.
     pub(crate) batches: Batches,
-    /// Who asks.
+    /// The callers of commands.
     pub(crate) callers: Callers,
-    /// The stamp of the last event applied.
+    /// The timestamp of the last applied event.
     pub(crate) clock: Timestamp,
-    /// Memory for the transfers of a loan event, kept from one to the next.
+    /// A buffer for the transfers of a loan event, reused between events.
     pub(crate) leg_buffer: Vec<Leg>,
-    /// Pending transfers that ended in the command that is being applied.
+    /// Pending transfers that ended during the current command.
     pub(crate) ended_pendings: BTreeMap<TransferId, Transfer>,
-    /// What a day-end is working on.
+    /// The item that a day-end is processing.
     pub(crate) day_end_item: Option<DayEndItem>,
 }
 
@@ -70,7 +70,7 @@ impl Default for Book {
 }
 
 impl Book {
-    /// An empty book.
+    /// Creates an empty book.
     pub fn new() -> Self {
         Self {
             accounts: Accounts::new(),
@@ -94,12 +94,13 @@ impl Book {
         }
     }
 
-    /// The rules in force.
+    /// Returns the active behaviour version.
     pub fn behaviour(&self) -> Behaviour {
         self.loans.behaviour
     }
 
-    /// Puts rules in force from here on; an earlier version does not come back. For callers that keep the version in a log of their own.
+    /// Activates a behaviour version. The version never decreases. For callers that store the version in
+    /// their own log.
     pub fn behave(&mut self, version: Behaviour) {
         self.start_recording_callers(version);
         let previous = self.loans.behaviour;
@@ -113,78 +114,83 @@ impl Book {
         }
     }
 
-    /// The stamp of the last event applied.
+    /// Returns the timestamp of the last applied event.
     pub fn clock(&self) -> Timestamp {
         self.clock
     }
 
-    /// When the next pending transfer lapses; a [`Command::Pulse`](crate::Command::Pulse) at or after it releases the money.
+    /// Returns when the next pending transfer expires. A [`Command::Pulse`](crate::Command::Pulse) at or
+    /// after that time releases the funds.
     pub fn next_expiry(&self) -> Option<Timestamp> {
         self.pendings.next_expiry()
     }
 
-    /// All accounts.
+    /// Returns all accounts.
     pub fn accounts(&self) -> &Accounts {
         &self.accounts
     }
 
-    /// Products, loans and the business date.
+    /// Returns the products, loans and business date.
     pub fn loans(&self) -> &Loans {
         &self.loans
     }
 
-    /// What accounts' money may be spent on, and what is held of it.
+    /// Returns the spending restrictions and holds on accounts.
     pub fn purposes(&self) -> &Purposes {
         &self.purposes
     }
 
-    /// Credit decisions, and consents that were withdrawn.
+    /// Returns the credit decisions and withdrawn consents.
     pub fn decisions(&self) -> &Decisions {
         &self.decisions
     }
 
-    /// Payment files.
+    /// Returns the payment files.
     pub fn batches(&self) -> &Batches {
         &self.batches
     }
 
-    /// All open pending transfers.
+    /// Returns all open pending transfers.
     pub fn pendings(&self) -> &Pendings {
         &self.pendings
     }
 
-    /// The in-memory tail of the journal.
+    /// Returns the in-memory tail of the journal.
     pub fn tail(&self) -> &Tail {
         &self.tail
     }
 
-    /// Drops full chunk `number`, which storage has sealed and indexed. Changes no answer.
+    /// Evicts the full chunk `number`, which storage has sealed and indexed. No result changes.
     pub fn forget_chunk(&mut self, number: u32) {
         self.tail.evict(number);
     }
 
-    /// Who is paid by transfers of the next command whose payees are on other shards; for a keeper of a log who knows.
+    /// Sets the payees on other shards for the next command's transfers. Called by a log owner that has this
+    /// information.
     pub fn pays_elsewhere(&mut self, payees: BTreeMap<TransferId, RemotePayee>) {
         self.remote_payees = payees;
     }
 
-    /// Which transfers of the next command are steps of payments over shards; for a keeper of a log who knows.
+    /// Marks transfers of the next command as steps of cross-shard payments. Called by a log owner that has
+    /// this information.
     pub fn takes_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
         self.payment_steps = steps;
     }
 
-    /// The next command's transfers may be steps of payments between shards, as [`clearing`](crate::clearing) makes them; for a keeper of
-    /// a log who knows.
+    /// Allows the next command's transfers to be steps of cross-shard payments, as built by
+    /// [`clearing`](crate::clearing). Called by a log owner that has this information.
     pub fn moves_between_shards(&mut self) {
         self.is_cross_shard = true;
     }
 
-    /// What an account has by the journal's records: without payments on their way to other shards, which have none yet.
+    /// Returns an account's balances according to the journal. Cross-shard payments in flight have no record
+    /// yet and are excluded.
     pub fn recorded_balances(&self, slot: AccountSlot) -> Balances {
         self.pendings.without_unrecorded(slot, self.accounts.get(slot).balances())
     }
 
-    /// The payments that the next command takes back, as far as its keeper has said: storage has to look for them.
+    /// Returns the payments that the next command reverses, as declared by the log owner. Storage must
+    /// prefetch them.
     pub fn taken_back(&self) -> impl Iterator<Item = TransferId> + '_ {
         self.payment_steps.values().filter_map(|step| match step {
             PaymentStep::TakesBack(payment) => Some(*payment),
@@ -192,8 +198,8 @@ impl Book {
         })
     }
 
-    /// Which transfers of the next command pay what is due of a claim, over shards: what is owed, neither rules nor limits keep back,
-    /// as within one shard. For a keeper of a log who knows.
+    /// Marks transfers of the next command as cross-shard payments of amounts due on claims. As within one
+    /// shard, no rule or limit blocks them. Called by a log owner that has this information.
     pub fn pays_what_is_due(&mut self, transfers: BTreeSet<TransferId>) {
         self.remote_claim_payments = transfers;
     }

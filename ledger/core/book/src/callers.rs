@@ -1,40 +1,41 @@
-//! Who asks for commands, and how history tells it: by a [non-money record](crate::non_money) in front of what a command makes, where somebody
-//! else asks than before, and anew after [`TOLD_EVERY`] records, so that a reader finds it near every record.
+//! Records the caller of each command in history. A [non-money record](crate::non_money) precedes a command's
+//! records whenever the caller changes, and is repeated after [`CALLER_RECORD_INTERVAL`] records so that a
+//! reader finds one near every record.
 //!
-//! **Invariants.** What a command makes stands behind the non-money record that names its caller, with no other one between. Before the
-//! second [`Behaviour`](crate::Behaviour) callers were not recorded: [`CallersTold::since`] says where that ends. A name that is
-//! empty is nobody who was named.
+//! **Invariants.** A command's records follow the non-money record that names its caller, with no other
+//! caller record in between. Callers were not recorded before the second [`Behaviour`](crate::Behaviour);
+//! [`RecordedCallers::since`] marks where recording begins. An empty name means that no caller was specified.
 
 use crate::non_money::{CALLER_CODE, NonMoneyReader, ReadStep};
 use crate::quantity::{RecordNumber, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
 
-/// After so many records a name is told anew.
+/// The number of records after which the caller's name is recorded again.
 pub const CALLER_RECORD_INTERVAL: u64 = 4_096;
-/// The longest name.
+/// The maximum length of a caller's name.
 pub const NAME_MAX: usize = 200;
 
-/// What history has of callers, as the book knows it.
+/// The book's view of the callers recorded in history.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct RecordedCallers {
-    /// The first record whose caller is told; `None` where none is.
+    /// The first record with a recorded caller; `None` if there is none.
     pub since: Option<RecordNumber>,
-    /// Who asked for all records from `told_at` on.
+    /// The caller of all records from `told_at` onwards.
     pub name: String,
-    /// Where that was told last, or `since`.
+    /// The position of the latest caller record, or `since`.
     pub told_at: RecordNumber,
 }
 
-/// See the module.
+/// Caller tracking state. See the module documentation.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Callers {
-    /// For the commands that come next.
+    /// The caller of the next commands.
     pub(crate) current: String,
     pub(crate) recorded: RecordedCallers,
 }
 
 impl Callers {
-    /// As a checkpoint keeps it, behind the version of the rules.
+    /// Encodes the state for a checkpoint, where it follows the behaviour version.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let since = self.recorded.since.map_or(0, |since| since.get().saturating_add(1));
         let mut encode = since.to_le_bytes().to_vec();
@@ -46,7 +47,7 @@ impl Callers {
         encode
     }
 
-    /// The reverse; what an earlier release has left empty is nothing.
+    /// Decodes the state. Returns `None` if an earlier release left it empty.
     pub(crate) fn read(encode: &[u8]) -> Option<Self> {
         let (since, rest) = encode.split_first_chunk::<8>()?;
         let (recorded_at, mut rest) = rest.split_first_chunk::<8>()?;
@@ -63,12 +64,13 @@ impl Callers {
     }
 }
 
-/// The name in the nearest non-money record of a caller among records that are handed over from the last one back.
+/// Returns the name in the nearest caller record. `records` must be ordered newest first.
 pub fn caller_in(records: impl Iterator<Item = Transfer>) -> Option<String> {
     caller_before(records, Timestamp::MAX)
 }
 
-/// The same, of callers who were named before a stamp: what is no record itself, as an account, lies between records of the same stamp.
+/// Returns the nearest caller recorded before a timestamp. Used for objects such as accounts, which are not
+/// records themselves and fall between records with the same timestamp.
 pub fn caller_before(records: impl Iterator<Item = Transfer>, timestamp: Timestamp) -> Option<String> {
     let mut parts = Vec::new();
     for record in records {

@@ -1,32 +1,36 @@
-//! Money on its way between the books of two shards: the accounts that it lies in, and the ids of its steps.
+//! Money in transit between two shards: the clearing accounts that hold it, and the ids of its steps.
 //!
-//! A payment from a customer of one shard to one of another has a record on each, under its own id: from the payer to the clearing
-//! account of the pair, and from there to the payee. Both bear a flag of [`TransferFlags::ELSEWHERE`] and name, in `pending_id`, the account
-//! that is the other shard's, so each tells [who paid whom](as_asked). Before the payee's shard has decided, the payer's has the money
-//! [reserved](sent) without a record; what is refused leaves the mark of a used id on both. Each shard keeps its own part of a clearing
-//! account, so its parts add up to nothing once all is quiet.
+//! A payment between customers on different shards has a record on each shard, both under the payment's own
+//! id: from the payer to the clearing account of the shard pair, and from that account to the payee. Both
+//! records have a [`TransferFlags::ELSEWHERE`] flag and store the other shard's account in `pending_id`, so
+//! each identifies [payer and payee](as_asked). Until the payee's shard decides, the payer's shard holds the
+//! money [reserved](sent) without a record. A rejected payment consumes its id on both shards. Each shard
+//! holds its own part of a clearing account, and the parts sum to zero when no payment is in flight.
 //!
-//! What only reserves (a pending transfer), and everything before the fifth [`Behaviour`](crate::Behaviour), is carried by more records: on
-//! the source shard a reservation against clearing under the transfer's own id; on the target shard the *leg*, from clearing to the payee; on
-//! the source shard the post, or the void, of the reservation; and of a leg that reserves its end. These are the steps that have ids of their
-//! own.
+//! Pending transfers, and all payments before the fifth [`Behaviour`](crate::Behaviour), use more records: on
+//! the source shard, a reservation against clearing under the transfer's own id; on the target shard, the
+//! *leg* from clearing to the payee; on the source shard, the post or void of the reservation; and, if the
+//! leg is itself a reservation, its post or void. These steps have their own ids.
 //!
-//! **The ids, for ever.** A clearing account has the upper half all ones, as all of the bank's own; its lower half is
-//! the ledger (32 bits), the source shard (12), the target shard (12) and `0xff`, which is no role of a control
-//! account. A step's id has the transfer's own upper 48 bits, of which the first is cleared, and below them the lower 80
-//! bits of the first 16 bytes, read little-endian, of the SHA-256 of `fen clearing 2`, the step's number in one byte,
-//! and the transfer's id in sixteen, little-endian. So steps of transfers whose ids rise with time (a UUID of version 7
-//! has its milliseconds there) rise with time too, and looking for one in the history costs a comparison; and none is
-//! among the bank's own ids.
+//! **The id scheme must never change.** Like all of the bank's own ids, a clearing account's id has an upper
+//! half of all ones. Its lower half is the ledger (32 bits), the source shard (12), the target shard (12) and
+//! `0xff`, which is not a control account role. A step's id consists of the transfer's upper 48 bits, with
+//! the top bit cleared, followed by 80 hash bits: the lower 80 bits of the first 16 bytes, read
+//! little-endian, of the SHA-256 of `fen clearing 2`, the step's number in one byte, and the transfer's id in
+//! sixteen bytes, little-endian. If transfer ids increase over time (a version 7 UUID has its milliseconds in
+//! those bits), so do step ids, and a history lookup costs one comparison. No step id is in the bank's
+//! reserved range.
 //!
-//! **Where such an id is taken.** It looks like any other, so a client may have chosen it, before the payment or while it is open. A leg
-//! whose id is taken is refused, and the payment with it. All later steps must be done, as the other shard relies on them: they take a
-//! further id, the step's id of the taken one, and so on to the first free one. Refusing clients these ids instead would not help payments
-//! that are under way in a log already, and would cost every payment a look-up; this costs nothing until it happens.
+//! **Id collisions.** A step id looks like any other id, so a client may use it before the payment or while
+//! the payment is open. If a leg's id is taken, the leg and the payment are rejected. All later steps must
+//! succeed because the other shard relies on them, so they fall back to the step id derived from the taken
+//! id, repeating until one is free. Denying these ids to clients instead would not help payments already in
+//! flight in a log, and would cost every payment a lookup; the fallback costs nothing until a collision
+//! occurs.
 //!
-//! The book knows two rules of such accounts, because neither shard may take back what the other relies on:
-//! whatever refuses a leg burns its id for good, and the burned id's record keeps the status; and a reservation
-//! against clearing can be posted although its other account has been closed meanwhile.
+//! The book has two special rules for clearing accounts, because neither shard may undo what the other relies
+//! on. Any rejection of a leg permanently burns its id, and the burned id's record stores the status. A
+//! reservation against clearing can be posted even if its other account has since been closed.
 
 use crate::bank_ids::ONES;
 use crate::quantity::{AccountId, Amount, LedgerCode, Timestamp, TransferId};
@@ -34,18 +38,19 @@ use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
 use sha2::{Digest, Sha256};
 
-/// Shards are numbered from 1 to this.
+/// The highest shard number. Shards are numbered from 1.
 pub const SHARD_NUMBER_MAX: u32 = 0xfff;
 
 const MARK: u64 = 0xff;
 
-/// The bits of a step's id that are not the transfer's.
+/// The bits of a step id that come from the hash rather than from the transfer's id.
 const HASH_BITS: u128 = (1 << 80) - 1;
 
-/// An id that no transfer has or will have: the bank's own bear their stamps, and none is zero.
+/// An id that no transfer can ever have: the bank's ids contain a timestamp, which is never zero.
 pub const NO_TRANSFER: TransferId = TransferId::new(ONES << 64);
 
-/// The account of money on its way from one shard to another; `None` where there is no such pair or no ledger.
+/// Returns the clearing account for money in transit from `source` to `target`, or `None` if the shard pair
+/// or ledger is invalid.
 pub fn clearing_account(source: u32, target: u32, ledger: LedgerCode) -> Option<AccountId> {
     let shards = 1..=SHARD_NUMBER_MAX;
     if ledger.is_zero() || source == target || !shards.contains(&source) || !shards.contains(&target) {
@@ -55,7 +60,7 @@ pub fn clearing_account(source: u32, target: u32, ledger: LedgerCode) -> Option<
     Some(AccountId::new(ONES << 64 | u128::from(lower)))
 }
 
-/// Whether an account is for money on its way.
+/// Returns whether an account is a clearing account.
 pub fn is_clearing(account: AccountId) -> bool {
     let id = account.get();
     if id >> 64 != ONES || id & u128::from(MARK) != u128::from(MARK) {
@@ -66,26 +71,26 @@ pub fn is_clearing(account: AccountId) -> bool {
     clearing_account(part(20), part(8), ledger) == Some(account)
 }
 
-/// What carries a transfer between shards besides the reservation, which has the transfer's own id.
+/// A step of a cross-shard transfer other than the reservation, which uses the transfer's own id.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub enum Step {
-    /// On the target: from clearing to the payee.
+    /// On the target shard: the transfer from clearing to the payee.
     Leg = 1,
-    /// On the source: the post or the void of the reservation.
+    /// On the source shard: the post or void of the reservation.
     Settle = 2,
-    /// On the target: the post or the void of a leg that is a reservation too.
+    /// On the target shard: the post or void of a leg that is itself a reservation.
     LegEnd = 3,
-    /// When customers of one shard come to be of two: the end of what was reserved between them.
+    /// When a split separates two customers: the end of a reservation between them.
     Release = 4,
-    /// Then: the reservation against clearing that takes its place.
+    /// After the release: the reservation against clearing that replaces it.
     Hold = 5,
 }
 
-/// The steps that move a customer's posted balance.
+/// The steps that change a customer's posted balance.
 pub const POSTING_STEPS: [Step; 3] = [Step::Leg, Step::Settle, Step::LegEnd];
 
-/// The id of a step of a transfer.
+/// Derives the id of a transfer's step.
 pub fn step_id(transfer: TransferId, step: Step) -> TransferId {
     let number = match step {
         Step::Leg => 1,
@@ -105,12 +110,12 @@ pub fn step_id(transfer: TransferId, step: Step) -> TransferId {
     TransferId::new(transfer.get() & !HASH_BITS & (u128::MAX >> 1) | hash_bits)
 }
 
-/// Whether a transfer moves money out of clearing.
+/// Returns whether a transfer moves money out of clearing.
 pub(crate) fn is_leg(transfer: &Transfer) -> bool {
     is_clearing(transfer.debit_account_id)
 }
 
-/// For the payer's shard: reserves a payment until the payee's shard has decided.
+/// Builds the transfer for the payer's shard that reserves a payment until the payee's shard decides.
 pub fn sent(request: &Transfer, clearing: AccountId) -> Transfer {
     Transfer {
         credit_account_id: clearing,
@@ -121,7 +126,7 @@ pub fn sent(request: &Transfer, clearing: AccountId) -> Transfer {
     }
 }
 
-/// For the payee's shard: takes a payment in.
+/// Builds the transfer for the payee's shard that receives a payment.
 pub fn arriving(request: &Transfer, clearing: AccountId) -> Transfer {
     Transfer {
         debit_account_id: clearing,
@@ -132,7 +137,8 @@ pub fn arriving(request: &Transfer, clearing: AccountId) -> Transfer {
     }
 }
 
-/// For the payer's shard: the payee has so much of it, or his shard has refused it for this reason.
+/// Builds the decision for the payer's shard: the amount that the payee received, or the reason why the
+/// payee's shard rejected the payment.
 pub fn decided(reservation: &Transfer, amount: Result<Amount, CreateTransferStatus>) -> Transfer {
     let decision = match amount {
         Ok(_) => TransferFlags::POST_PENDING_TRANSFER,
@@ -148,7 +154,7 @@ pub fn decided(reservation: &Transfer, amount: Result<Amount, CreateTransferStat
     }
 }
 
-/// A record as its client asked for it: from payer to payee, whichever shards have them.
+/// Returns a record as the client submitted it: from payer to payee, regardless of their shards.
 pub fn as_submitted(record: &Transfer) -> Transfer {
     if !record.flags.intersects(TransferFlags::ELSEWHERE) {
         return *record;

@@ -1,19 +1,20 @@
-//! Fields one after the other, little-endian: how commands and registers of no fixed size are bytes. Each kind adds its own fields in a
-//! codec beside it.
+//! Sequential little-endian encoding for variable-size commands and registers. Each type adds its own fields
+//! in a codec module next to it.
 //!
-//! **Invariant.** What is read is exactly what was written: no spare bits, and one form for each value.
+//! **Invariant.** The encoding is canonical and round-trips exactly: there are no spare bits, and each value
+//! has one representation.
 
 use crate::quantity::{AccountId, Amount, BusinessDate};
 use fen_terms::{Day, Percent};
 use std::collections::BTreeMap;
 
-/// Writes fields one after the other.
+/// Writes fields sequentially.
 #[derive(Default)]
 pub(crate) struct Writer {
     pub(crate) bytes: Vec<u8>,
 }
 
-/// Reads fields one after the other; `None` where they end or make no sense.
+/// Reads fields sequentially. Methods return `None` on truncated or invalid input.
 pub(crate) struct Reader<'a> {
     rest: &'a [u8],
 }
@@ -37,7 +38,7 @@ macro_rules! integers {
 
 integers!(u8, u16, u32, u64, u128, i32);
 
-/// Choices that are stored by a number of their own.
+/// Generates methods for enums that are stored as a number.
 macro_rules! choices {
     ($($name:ident: $choice:ty;)*) => {
         impl Writer {
@@ -74,7 +75,7 @@ impl Writer {
         }
     }
 
-    /// Any number of entries, in the order of their keys.
+    /// Writes any number of entries in key order.
     pub(crate) fn map<K, V>(&mut self, map: &BTreeMap<K, V>, mut write: impl FnMut(&mut Self, (&K, &V))) {
         self.u32(u32::try_from(map.len()).unwrap_or(u32::MAX));
         for entry in map {
@@ -109,7 +110,7 @@ impl<'a> Reader<'a> {
         self.rest.is_empty()
     }
 
-    /// Whether nothing but the filling of a page is left.
+    /// Returns whether only page padding remains.
     pub(crate) fn has_only_zeros(&self) -> bool {
         self.rest.iter().all(|byte| *byte == 0)
     }
@@ -162,7 +163,7 @@ impl<'a> Reader<'a> {
     pub(crate) fn percent(&mut self) -> Option<Percent> {
         let (numerator, denominator) = (self.u64()?, self.u64()?);
         let percent = Percent::new(numerator, denominator)?;
-        // Only lowest terms are written, so each percentage has one form.
+        // Only fractions in lowest terms are written, so each percentage has one representation.
         ((percent.numerator(), percent.denominator()) == (numerator, denominator)).then_some(percent)
     }
 }

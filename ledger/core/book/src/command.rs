@@ -1,4 +1,4 @@
-//! What the log carries to the book, and what the book answers.
+//! The commands that the log delivers to the book, and the book's replies.
 
 pub use crate::outcome::{CHAIN_ENDS_MAX, ChainOutcome, EVENTS_MAX, OpeningStatus, Outcome, Receipt};
 
@@ -15,76 +15,80 @@ use crate::status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 use crate::transfer::Transfer;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// One entry of the log, decoded. `stamp` (given beside it) is that of its last event: event `i` of `n` bears
-/// `stamp - n + 1 + i`, so stamps rise in event order and no two events share one. Commands whose events make
-/// several records take several stamps an event; see [`Command::stamp_count`].
+/// A decoded log entry. The accompanying `stamp` is the timestamp of its last event: event `i` of `n` has
+/// `stamp - n + 1 + i`, so timestamps are unique and increase in event order. Commands whose events create
+/// several records use several timestamps per event; see [`Command::stamp_count`].
 #[derive(Clone, Copy, Debug)]
 pub enum Command<'a> {
-    /// Opens accounts; answered by [`Reply::Accounts`].
+    /// Opens accounts. The reply is [`Reply::Accounts`].
     CreateAccounts(&'a [Account]),
-    /// Posts transfers; answered by [`Reply::Transfers`].
+    /// Posts transfers. The reply is [`Reply::Transfers`].
     CreateTransfers(&'a [Transfer]),
-    /// As [`Command::CreateTransfers`]; answered by [`Reply::Receipts`], with the balances after each.
+    /// Like [`Command::CreateTransfers`], but the reply is [`Reply::Receipts`], with the balances after each
+    /// transfer.
     CreateTransfersWithBalances(&'a [Transfer]),
-    /// Opens accounts with limits and opening balances; answered by [`Reply::Openings`].
+    /// Opens accounts with limits and opening balances. The reply is [`Reply::Openings`].
     OpenAccounts(&'a [AccountOpening]),
-    /// Changes accounts' limits; answered by [`Reply::Limits`].
+    /// Changes account limits. The reply is [`Reply::Limits`].
     SetLimits(&'a [LimitChange]),
-    /// Posts or voids whole chains of pending transfers; answered by [`Reply::ChainEnds`].
+    /// Posts or voids entire chains of pending transfers. The reply is [`Reply::ChainEnds`].
     EndChains(&'a [ChainEnd]),
-    /// Products, loan events and day-end, as [`LoanCommand`] encodes them: their
-    /// terms have no fixed size. Answered by [`Reply::Loans`].
+    /// Products, loan events and day-end, encoded by [`LoanCommand`] because their terms vary in size. The
+    /// reply is [`Reply::Loans`].
     Loans(&'a [u8]),
-    /// An order to the registry of payment files, as [`BatchOrder`] encodes it. Answered by [`Reply::Batch`].
+    /// A command for the payment file registry, encoded by [`BatchOrder`]. The reply is [`Reply::Batch`].
     Batch(&'a [u8]),
-    /// What is agreed on accounts, and deposit products, as [`AgreementCommand`] encodes them. Answered by [`Reply::Agreements`].
+    /// Account agreements and deposit products, encoded by [`AgreementCommand`]. The reply is
+    /// [`Reply::Agreements`].
     Agreements(&'a [u8]),
-    /// From here on the books go by these rules; see [`Behaviour`]. Answered by [`Reply::Done`].
+    /// Activates a behaviour version; see [`Behaviour`]. The reply is [`Reply::Done`].
     Behave(&'a Behaviour),
-    /// Who asks for the commands behind it, for history to tell; see [`callers`](crate::callers). Answered by [`Reply::Done`].
+    /// Names the caller of the following commands, to be recorded in history; see
+    /// [`callers`](crate::callers). The reply is [`Reply::Done`].
     Caller(&'a str),
-    /// An entry of a known kind whose body cannot be read: nothing of it is done. No release takes such a command into its log
-    /// any more, but 0.1.0 did. Answered by [`Reply::Done`].
+    /// An entry of a known kind with a malformed body. It has no effect. Current releases never append such a
+    /// command to the log, but 0.1.0 did. The reply is [`Reply::Done`].
     Unreadable {
         /// One of [`kind`].
         kind: u16,
-        /// As the log has it.
+        /// The raw body from the log.
         body: &'a [u8],
     },
-    /// Changes nothing but what the passing of time changes (expiries); answered by [`Reply::Done`].
+    /// Only advances time, which expires pending transfers. The reply is [`Reply::Done`].
     Pulse,
 }
 
-/// What a command's kind is called in the log, numbered for ever. Numbers from 256 on are never the book's.
+/// The numbers of the command kinds in the log. They must never change. The book never uses numbers from 256
+/// upwards.
 pub mod kind {
-    /// Nothing but the passing of time.
+    /// Only advances time.
     pub const PULSE: u16 = 0;
     /// Opens accounts.
     pub const CREATE_ACCOUNTS: u16 = 1;
     /// Posts transfers.
     pub const CREATE_TRANSFERS: u16 = 2;
-    /// Posts transfers, answered with balances.
+    /// Posts transfers and returns balances.
     pub const CREATE_TRANSFERS_WITH_BALANCES: u16 = 3;
     /// Opens accounts with limits and opening balances.
     pub const OPEN_ACCOUNTS: u16 = 4;
-    /// Changes accounts' limits.
+    /// Changes account limits.
     pub const SET_LIMITS: u16 = 5;
-    /// Posts or voids whole chains.
+    /// Posts or voids entire chains.
     pub const END_CHAINS: u16 = 6;
-    /// Products, loans, day-end.
+    /// Products, loans and day-end.
     pub const LOANS: u16 = 7;
-    /// Orders of files of payments and loans.
+    /// Commands for payment and loan files.
     pub const BATCH: u16 = 8;
-    /// A version of the rules comes into force.
+    /// Activates a behaviour version.
     pub const BEHAVE: u16 = 9;
-    /// Deposit products, and what is agreed on accounts.
+    /// Deposit products and account agreements.
     pub const AGREEMENTS: u16 = 10;
-    /// Names who asks for what follows.
+    /// Names the caller of the following commands.
     pub const CALLER: u16 = 200;
 }
 
 impl<'a> Command<'a> {
-    /// The command as the log keeps it: its kind, and its events' bytes as they came.
+    /// Encodes the command for the log as its kind and the unchanged bytes of its events.
     pub fn encode(&self) -> (u16, &'a [u8]) {
         match self {
             Command::Pulse => (kind::PULSE, &[]),
@@ -105,11 +109,12 @@ impl<'a> Command<'a> {
         }
     }
 
-    /// As [`Command::decode`], for what is in a log already: an entry of a known kind that cannot be read is
-    /// [`Command::Unreadable`], so that books in which one stands open all the same.
+    /// Like [`Command::decode`], for entries that are already in a log. A malformed entry of a known kind
+    /// becomes [`Command::Unreadable`], so that a ledger containing one still opens.
     ///
     /// # Errors
-    /// In words, where the kind is none of this release: a newer one wrote it.
+    /// Returns an error message if this release does not know the kind, which means that a newer release
+    /// wrote it.
     pub fn of_log(number: u16, body: &'a [u8]) -> Result<Self, String> {
         match Self::decode(number, body) {
             Err(_)
@@ -121,10 +126,10 @@ impl<'a> Command<'a> {
         }
     }
 
-    /// The command that [`Command::encode`] made. `body` must be aligned to 16 bytes.
+    /// Decodes a command produced by [`Command::encode`]. `body` must be aligned to 16 bytes.
     ///
     /// # Errors
-    /// In words, where kind and body are no command of this release.
+    /// Returns an error message if the kind and body are not a valid command in this release.
     pub fn decode(number: u16, body: &'a [u8]) -> Result<Self, String> {
         let command = match number {
             kind::PULSE if body.is_empty() => Command::Pulse,
@@ -165,7 +170,7 @@ impl<'a> Command<'a> {
         Ok(command)
     }
 
-    /// How many events it holds.
+    /// Returns the number of events in the command.
     pub fn event_count(&self) -> usize {
         match self {
             Command::CreateAccounts(events) => events.len(),
@@ -180,7 +185,8 @@ impl<'a> Command<'a> {
         }
     }
 
-    /// How many events it may hold, so that its bytes fit an entry of the log and its stamps a moment.
+    /// Returns the maximum number of events, so that the command fits in a log entry and its timestamps span
+    /// only a very short time.
     pub const fn event_count_max(&self) -> usize {
         match self {
             Command::OpenAccounts(_) => EVENTS_MAX / 2,
@@ -199,7 +205,7 @@ impl<'a> Command<'a> {
         }
     }
 
-    /// How many stamps it takes: one for each record that it can make.
+    /// Returns the number of timestamps that the command uses: one for each record that it can create.
     pub fn stamp_count(&self) -> usize {
         match self {
             Command::OpenAccounts(events) => events.len().saturating_mul(2),
@@ -225,105 +231,105 @@ fn decode_events<T: FromBytes + Immutable + KnownLayout>(body: &[u8]) -> Result<
     })
 }
 
-/// The answers to a command, in the order of its events.
+/// The results of a command, in the order of its events.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Reply {
-    /// To [`Command::CreateAccounts`].
+    /// The reply to [`Command::CreateAccounts`].
     Accounts(Vec<Outcome<CreateAccountStatus>>),
-    /// To [`Command::CreateTransfers`].
+    /// The reply to [`Command::CreateTransfers`].
     Transfers(Vec<Outcome<CreateTransferStatus>>),
-    /// To [`Command::CreateTransfersWithBalances`].
+    /// The reply to [`Command::CreateTransfersWithBalances`].
     Receipts(Vec<Receipt>),
-    /// To [`Command::OpenAccounts`].
+    /// The reply to [`Command::OpenAccounts`].
     Openings(Vec<Outcome<OpeningStatus>>),
-    /// To [`Command::SetLimits`].
+    /// The reply to [`Command::SetLimits`].
     Limits(Vec<Outcome<SetLimitStatus>>),
-    /// To [`Command::EndChains`].
+    /// The reply to [`Command::EndChains`].
     ChainEnds(Vec<ChainOutcome>),
-    /// To [`Command::Loans`].
+    /// The reply to [`Command::Loans`].
     Loans(LoanReply),
-    /// To [`Command::Agreements`].
+    /// The reply to [`Command::Agreements`].
     Agreements(Vec<Outcome<AgreementStatus>>),
-    /// To [`Command::Batch`].
+    /// The reply to [`Command::Batch`].
     Batch(BatchReply),
-    /// To a command that asks for no answer.
+    /// The reply to a command that has no result.
     Done,
 }
 
-/// Which entries of one account are asked for. Zero in a field is no test; tests are joined by AND.
+/// Selects entries of one account. A zero field is ignored; all other conditions must match.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct AccountFilter {
-    /// Zero or the largest id finds nothing.
+    /// The account. Zero and the maximum id match nothing.
     pub account_id: AccountId,
-    /// The client's own.
+    /// Client-defined data.
     pub user_data_128: u128,
-    /// The client's own.
+    /// Client-defined data.
     pub user_data_64: u64,
-    /// The client's own.
+    /// Client-defined data.
     pub user_data_32: u32,
     /// The transfer's code.
     pub code: u16,
-    /// Inclusive; zero is none.
+    /// The inclusive lower bound; zero for none.
     pub timestamp_min: Timestamp,
-    /// Inclusive; zero is none.
+    /// The inclusive upper bound; zero for none.
     pub timestamp_max: Timestamp,
-    /// At most so many; zero finds nothing.
+    /// The maximum number of results; zero returns nothing.
     pub limit: u32,
-    /// Entries that debit the account.
+    /// Whether to include entries that debit the account.
     pub debits: bool,
-    /// Entries that credit the account.
+    /// Whether to include entries that credit the account.
     pub credits: bool,
-    /// Newest first.
+    /// Whether to return the newest first.
     pub reversed: bool,
 }
 
 impl AccountFilter {
-    /// All entries of an account, oldest first, as many as one answer takes.
+    /// Selects all entries of an account, oldest first, up to the capacity of one reply.
     pub fn of(account_id: AccountId) -> Self {
         let limit = u32::try_from(crate::EVENTS_MAX).unwrap_or(u32::MAX);
         Self { account_id, limit, debits: true, credits: true, ..Self::default() }
     }
 }
 
-/// Which accounts or transfers are asked for. Zero in a field is no test; tests are joined by AND.
+/// Selects accounts or transfers. A zero field is ignored; all other conditions must match.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct QueryFilter {
-    /// The client's own.
+    /// Client-defined data.
     pub user_data_128: u128,
-    /// The client's own.
+    /// Client-defined data.
     pub user_data_64: u64,
-    /// The client's own.
+    /// Client-defined data.
     pub user_data_32: u32,
-    /// Currency or asset.
+    /// The currency or asset.
     pub ledger: u32,
     /// The record's code.
     pub code: u16,
-    /// Inclusive; zero is none.
+    /// The inclusive lower bound; zero for none.
     pub timestamp_min: Timestamp,
-    /// Inclusive; zero is none.
+    /// The inclusive upper bound; zero for none.
     pub timestamp_max: Timestamp,
-    /// At most so many; zero finds nothing.
+    /// The maximum number of results; zero returns nothing.
     pub limit: u32,
-    /// Newest first.
+    /// Whether to return the newest first.
     pub reversed: bool,
 }
 
-/// The balances of an account right after one of its entries.
+/// The balances of an account immediately after one of its entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BalanceLine {
-    /// The entry's stamp.
+    /// The entry's timestamp.
     pub timestamp: Timestamp,
-    /// After it.
+    /// The balances after the entry.
     pub balances: Balances,
 }
 
-/// An open pending transfer, as an account's holder would see it.
+/// An open pending transfer, as seen by the account holder.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct OpenPending {
-    /// The transfer that reserves.
+    /// The id of the pending transfer.
     pub id: TransferId,
-    /// How much.
+    /// The reserved amount.
     pub amount: Amount,
-    /// When it expires; zero is never.
+    /// The expiry time; zero means never.
     pub expires_at: Timestamp,
 }

@@ -1,11 +1,13 @@
-//! A customer, as far as the books have to know: no name, paper or address, but what he may do.
+//! The customer data that the ledger needs: permissions and limits, but no name, documents or address.
 //!
-//! A customer is the upper half of his accounts' ids. His record says whether he may pay, how well he is identified and what that
-//! limits: what all of his accounts may hold together, pay on a day and in a year, and owe together with his loans. A reference
-//! joins the bank's own systems, which know who he is.
+//! A customer is identified by the upper half of their account ids. The customer's record specifies whether
+//! they may pay, their identification level and the resulting limits: the combined balance of all their
+//! accounts, their payments per day and per year, and their total debt including loans. A reference links to
+//! the bank's own systems, which hold the customer's identity.
 //!
-//! **Invariants.** An account of a customer with a record is marked, and only such accounts cost a payment a look-up. Between a
-//! customer's own accounts nothing is limited. What the bank itself posts is not judged, and does not count.
+//! **Invariants.** The accounts of a customer with a record are flagged, and only flagged accounts cost a
+//! payment a lookup. Transfers between a customer's own accounts are not limited. The bank's own postings are
+//! neither checked nor counted.
 
 use crate::account::Account;
 use crate::accounts::Accounts;
@@ -20,57 +22,58 @@ use fen_terms::{Day, named};
 use std::collections::{BTreeMap, BTreeSet};
 
 named! {
-    /// What a customer may do.
+    /// A customer's state, which determines their permissions.
     CustomerState {
-        /// Everything.
+        /// No restrictions.
         Active = 1, "active";
-        /// Pays nothing; what comes in is taken.
+        /// May not pay, but may receive payments.
         Blocked = 2, "blocked";
-        /// The same, until the heirs are known.
+        /// Treated as blocked until the heirs are known.
         Deceased = 3, "deceased";
-        /// Neither pays nor is paid.
+        /// May neither pay nor receive payments.
         Closed = 4, "closed";
     }
 }
 
-/// What is agreed with a customer, or asked of one by law.
+/// The contractual and regulatory settings of a customer.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CustomerRecord {
-    /// What he may do.
+    /// The customer's state.
     pub state: CustomerState,
-    /// How well he is identified, in the bank's own numbers.
+    /// The identification level, on the bank's own scale.
     pub level: u8,
-    /// The currency of the limits; they look at accounts in no other.
+    /// The currency of the limits. Accounts in other currencies are ignored.
     pub ledger: LedgerCode,
-    /// The most that all accounts pay to others on one business date,
+    /// The maximum that all accounts together may pay to others per business date.
     pub day_max: Option<Amount>,
-    /// in a calendar year,
+    /// The maximum that they may pay to others per calendar year.
     pub year_max: Option<Amount>,
-    /// and hold together.
+    /// The maximum combined balance.
     pub balance_max: Option<Amount>,
-    /// The most that he owes on accounts and loans together.
+    /// The maximum combined debt on accounts and loans.
     pub owed_max: Option<Amount>,
-    /// Whether facts about him may be shared with others.
+    /// Whether data about the customer may be shared with third parties.
     pub shares_facts: bool,
-    /// Who he is, in the bank's own systems.
+    /// The customer's identifier in the bank's own systems.
     pub reference: u128,
 }
 
 /// A customer with a record.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Customer {
-    /// What is agreed.
+    /// The customer's settings.
     pub record: CustomerRecord,
     pub(crate) accounts: BTreeSet<AccountSlot>,
-    /// What was paid to others in the currency of the limits.
+    /// Payments to others in the currency of the limits.
     pub(crate) paid: Spending,
-    /// And in others, should the limits be of another one later.
+    /// Payments in other currencies, in case the currency of the limits changes later.
     pub(crate) paid_in_other_currencies: BTreeMap<LedgerCode, Spending>,
-    /// The last transfer before an account came under the record: nothing counts of what was reserved on it until then.
+    /// The timestamp of the last transfer before each account was added to the record. Reservations made up
+    /// to then do not count.
     pub(crate) since: BTreeMap<AccountSlot, Timestamp>,
 }
 
-/// What was paid on a day, and in its year up to then.
+/// The amounts paid on a day and in the year to that date.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct Spending {
     day_total: u128,
@@ -89,12 +92,12 @@ impl Customer {
         }
     }
 
-    /// What was paid to others on a day, and in its year up to then, in the currency of the limits.
+    /// Returns the amounts paid to others on a day and in the year to date, in the currency of the limits.
     pub fn spent_on(&self, today: Day) -> (u128, u128) {
         self.paid.on(today)
     }
 
-    /// Other limits hold from now on. What was paid in their currency counts as it did.
+    /// Replaces the record. Earlier payments in the currency of the new limits still count.
     pub(crate) fn set_record(&mut self, record: &CustomerRecord) {
         if record.ledger != self.record.ledger {
             let paid = self.paid_in_other_currencies.remove(&record.ledger).unwrap_or_default();
@@ -106,9 +109,9 @@ impl Customer {
         self.record = record.clone();
     }
 
-    /// Counts what he pays to others, or has back.
+    /// Counts a payment to others, or an amount returned to the customer.
     pub(crate) fn record_change(&mut self, change: &SpendingChange) {
-        // An account under a rule of its own is judged before it is named in a record.
+        // An account with its own spending rule is checked before it is added to a record.
         let since = if self.accounts.contains(&change.slot) {
             self.since.get(&change.slot).copied()
         } else {
@@ -126,7 +129,8 @@ impl Customer {
 }
 
 impl Customer {
-    /// Whether he may owe so much more in a currency, on accounts and loans together.
+    /// Returns whether the customer's combined debt on accounts and loans in a currency may increase by this
+    /// amount.
     pub(crate) fn may_owe(
         &self,
         (accounts, loans): (&Accounts, &Loans),
@@ -141,7 +145,7 @@ impl Customer {
     }
 }
 
-/// What a customer owes on loans in a currency.
+/// Returns a customer's debt on loans in a currency.
 pub(crate) fn lent_to(
     account: AccountId,
     ledger: LedgerCode,
@@ -162,7 +166,7 @@ impl Spending {
         (if is_day { self.day_total } else { 0 }, if is_year { self.year_total } else { 0 })
     }
 
-    /// Counts what is paid, or comes back of what was reserved on a day.
+    /// Counts a payment, or the release of an amount that was reserved on a given day.
     fn record_spending(&mut self, today: Day, (increase, decrease): (u128, u128), reserved_on: Option<Day>) {
         let (mut day_total, mut year_total) = self.on(today);
         let (is_same_day, is_same_year) =
@@ -173,11 +177,11 @@ impl Spending {
     }
 }
 
-/// Customers with a record, by their number.
+/// The customers that have a record, by customer number.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Customers {
     pub(crate) by_number: BTreeMap<u128, Customer>,
-    /// Those who may not do everything. It follows from their records.
+    /// The customers with restrictions. Derived from their records.
     restricted: BTreeSet<u128>,
 }
 
@@ -185,32 +189,33 @@ pub(crate) fn signed(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap_or(i128::MAX)
 }
 
-/// What an account holds for its customer, reservations counted against him; below zero is owed.
+/// Returns an account's balance less pending debits. A negative value is owed by the customer.
 pub(crate) fn available_balance(account: &Account) -> i128 {
     let debits = signed(account.debits_posted).saturating_add(signed(account.debits_pending));
     signed(account.credits_posted).saturating_sub(debits)
 }
 
 impl Customers {
-    /// Whose account this is, if he has a record.
+    /// Returns the account's customer, if they have a record.
     pub fn whose(&self, account: AccountId) -> Option<&Customer> {
         self.by_number.get(&customer(account))
     }
 
-    /// Whether anybody may not do everything.
+    /// Returns whether any customer is restricted.
     #[inline]
     pub(crate) fn has_restricted(&self) -> bool {
         !self.restricted.is_empty()
     }
 
-    /// The state of this account's customer, where he may not do everything. It is his, whichever of his accounts are under his record.
+    /// Returns the state of the account's customer if they are restricted. The state applies whether or not
+    /// the record lists this account.
     pub(crate) fn restriction(&self, account: AccountId) -> Option<CustomerState> {
         let number = customer(account);
         let is_restricted = self.restricted.contains(&number) && home(account) != Home::Everywhere;
         is_restricted.then(|| self.by_number.get(&number).map(|entry| entry.record.state)).flatten()
     }
 
-    /// A customer's record was set.
+    /// Updates the set of restricted customers after a record was set.
     pub(crate) fn update_restricted(&mut self, account: AccountId) {
         let number = customer(account);
         if self.may_pay(account) {
@@ -220,12 +225,12 @@ impl Customers {
         }
     }
 
-    /// Whether this account's customer is gone: nothing begins for him any more.
+    /// Returns whether the account's customer is closed, so that nothing new can start for them.
     pub(crate) fn is_closed(&self, account: AccountId) -> bool {
         self.whose(account).is_some_and(|entry| entry.record.state == CustomerState::Closed)
     }
 
-    /// Whether this account's customer may pay at all, as far as his record says.
+    /// Returns whether the record of the account's customer allows payments at all.
     pub(crate) fn may_pay(&self, account: AccountId) -> bool {
         self.whose(account).is_none_or(|entry| entry.record.state == CustomerState::Active)
     }
@@ -234,7 +239,7 @@ impl Customers {
         self.by_number.is_empty()
     }
 
-    /// An account was opened. Says whether it is a customer's with a record.
+    /// Registers a newly opened account. Returns whether its customer has a record.
     pub(crate) fn register_account(&mut self, account: AccountId, slot: AccountSlot) -> bool {
         let entry = self.by_number.get_mut(&customer(account)).filter(|_| home(account) != Home::Everywhere);
         entry.map(|entry| entry.accounts.insert(slot)).is_some()
@@ -258,7 +263,8 @@ impl Customers {
         }
     }
 
-    /// Whether the customer whose account this is may owe so much more, on accounts and loans together.
+    /// Returns whether the combined debt of the account's customer on accounts and loans may increase by this
+    /// amount.
     pub(crate) fn may_owe(
         &self,
         (accounts, loans): (&Accounts, &Loans),
@@ -281,12 +287,12 @@ impl Customers {
         }
     }
 
-    /// Whether anything is to be written of what later releases keep.
+    /// Returns whether there is data for the fields added by later releases.
     pub(crate) fn has_extensions(&self) -> bool {
         self.by_number.values().any(|entry| !entry.paid_in_other_currencies.is_empty() || !entry.since.is_empty())
     }
 
-    /// What later releases keep of customers, behind all that the first ones did.
+    /// Writes the customer fields added by later releases, after all the original fields.
     pub(crate) fn write_extensions(&self, writer: &mut Writer) {
         for entry in self.by_number.values() {
             writer.map(&entry.paid_in_other_currencies, |writer, (ledger, paid)| {

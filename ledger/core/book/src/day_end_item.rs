@@ -1,22 +1,22 @@
-//! A piece of a day-end's work, as it is named when a day-end fails at it. See `apply/set_aside.rs`.
+//! Identifies the item at which a day-end failed. See `apply/set_aside.rs`.
 
 use core::fmt;
 
-/// A piece of a day-end's work, by its place in the book, which is the same on every replica.
+/// An item processed by a day-end, identified by its index in the book, which is the same on every replica.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum DayEndItem {
-    /// A loan that bills, ages or is collected.
+    /// A loan to bill, age or collect.
     Loan(u32),
-    /// A deposit that earns or is swept.
+    /// A deposit to accrue or sweep.
     Deposit(u32),
     /// A claim that is due.
     Receivable(u32),
-    /// What is left under an account's spending rule.
+    /// The remaining funds under an account's spending rule.
     Rule(u32),
 }
 
 impl DayEndItem {
-    /// Its kind and place, to be written down.
+    /// Returns the kind and index, for persisting the item.
     pub const fn parts(self) -> (&'static str, u32) {
         match self {
             Self::Loan(index) => ("loan", index),
@@ -26,7 +26,7 @@ impl DayEndItem {
         }
     }
 
-    /// The reverse of [`DayEndItem::parts`].
+    /// The inverse of [`DayEndItem::parts`].
     pub fn from_parts(kind: &str, index: u32) -> Option<Self> {
         let items = [Self::Loan(index), Self::Deposit(index), Self::Receivable(index), Self::Rule(index)];
         items.into_iter().find(|item| item.parts().0 == kind)

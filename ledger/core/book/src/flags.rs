@@ -1,44 +1,45 @@
-//! What all flag words share: sets of named bits in a `u16`.
+//! Common operations for flag types: sets of named bits in a `u16`.
 
-/// Gives a flag word its set operations. `$known` is the count of bits, from bit 0, that a client may set.
+/// Implements set operations for a flag type. `$known` is the number of bits, starting at bit 0, that a
+/// client may set.
 macro_rules! impl_flags {
     ($name:ident, $known:literal) => {
         impl $name {
             /// The bits that a client may set.
             pub const KNOWN: Self = Self((1 << $known) - 1);
 
-            /// The flags as the integer of the wire.
+            /// Returns the flags in their wire representation.
             pub const fn bits(self) -> u16 {
                 self.0
             }
-            /// The integer of the wire as flags, unknown bits included.
+            /// Creates flags from their wire representation, keeping unknown bits.
             pub const fn from_bits(bits: u16) -> Self {
                 Self(bits)
             }
-            /// Whether every flag of `other` is set.
+            /// Returns whether every flag in `other` is set.
             pub const fn contains(self, other: Self) -> bool {
                 self.0 & other.0 == other.0
             }
-            /// Whether any flag of `other` is set.
+            /// Returns whether any flag in `other` is set.
             pub const fn intersects(self, other: Self) -> bool {
                 self.0 & other.0 != 0
             }
-            /// These flags and those of `other`.
+            /// Returns the union with `other`.
             #[must_use]
             pub const fn with(self, other: Self) -> Self {
                 Self(self.0 | other.0)
             }
-            /// Those of these flags that are in `other`.
+            /// Returns the intersection with `other`.
             #[must_use]
             pub const fn only(self, other: Self) -> Self {
                 Self(self.0 & other.0)
             }
-            /// These flags without those of `other`.
+            /// Returns these flags with those in `other` cleared.
             #[must_use]
             pub const fn without(self, other: Self) -> Self {
                 Self(self.0 & !other.0)
             }
-            /// Whether a bit is set that no client may set.
+            /// Returns whether any bit is set that clients may not set.
             pub const fn has_unknown(self) -> bool {
                 self.0 & !Self::VALID_RESPONSE.0 != 0
             }

@@ -1,29 +1,30 @@
-//! Where accounts and transfers belong: a customer's slot by a fixed hash. Which shard has a slot, the cluster's directory
-//! says; a ledger that stands alone never asks.
+//! Placement of accounts and transfers: a fixed hash maps each customer to a slot. The cluster directory maps
+//! slots to shards. A standalone ledger never needs that mapping.
 //!
-//! The upper 64 bits of an account id are its customer; where they are zero, the whole id is. All of a customer's
-//! accounts have one slot. Ids whose upper half is all ones are the bank's own control accounts: every shard keeps
-//! its own part of each, so no transfer between a customer and the bank ever crosses shards.
+//! The upper 64 bits of an account id identify the customer. If they are zero, the whole id does. All
+//! accounts of a customer share one slot. Ids whose upper half is all ones are the bank's control accounts.
+//! Every shard holds its own part of each, so a transfer between a customer and the bank never crosses
+//! shards.
 
 use crate::quantity::AccountId;
 use crate::transfer::{Transfer, TransferFlags};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// Customers are spread over so many slots, for ever.
+/// The number of slots over which customers are spread. Must never change.
 pub const SLOTS: u16 = 4_096;
 
-/// A share of the customers.
+/// A hash partition of the customers.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Slot(u16);
 
 impl Slot {
-    /// Its number, below [`SLOTS`].
+    /// Returns the slot number, which is less than [`SLOTS`].
     pub fn number(self) -> u16 {
         self.0
     }
 
-    /// The slot of a customer: the upper twelve bits of a fixed mixing of all 64. (The finalizer of `SplitMix64`,
-    /// a bijection; the constants are Stafford's variant 13.)
+    /// Returns a customer's slot: the upper twelve bits of a fixed hash of all 64. The hash is the
+    /// `SplitMix64` finalizer, a bijection, with the constants of Stafford's variant 13.
     fn of_customer(customer: u64) -> Self {
         let mut hash = customer;
         hash = (hash ^ (hash >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -33,7 +34,7 @@ impl Slot {
     }
 }
 
-/// Some of the slots: those that a shard serves.
+/// A set of slots, such as those that a shard serves.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct Slots([u64; 64]);
@@ -41,14 +42,14 @@ pub struct Slots([u64; 64]);
 const _: () = assert!(size_of::<Slots>() * 8 == 4_096, "a bit for each slot");
 
 impl Slots {
-    /// None of them.
+    /// The empty set.
     pub const NONE: Self = Self([0; 64]);
 
     fn bit(slot: u16) -> (usize, u64) {
         (usize::from(slot / 64), 1 << (slot % 64))
     }
 
-    /// Adds a slot; a number above the last slot's is none.
+    /// Adds a slot. Out-of-range numbers are ignored.
     pub fn add(&mut self, slot: u16) {
         let (word, bit) = Self::bit(slot);
         if let Some(word) = self.0.get_mut(word) {
@@ -56,13 +57,13 @@ impl Slots {
         }
     }
 
-    /// Whether a slot is among them.
+    /// Returns whether the set contains a slot.
     pub fn has(&self, slot: Slot) -> bool {
         let (word, bit) = Self::bit(slot.0);
         self.0.get(word).is_some_and(|word| word & bit != 0)
     }
 
-    /// These and those.
+    /// Returns the union.
     #[must_use]
     pub fn with(&self, others: &Self) -> Self {
         let mut all = *self;
@@ -70,7 +71,7 @@ impl Slots {
         all
     }
 
-    /// These without those.
+    /// Returns the difference.
     #[must_use]
     pub fn without(&self, others: &Self) -> Self {
         let mut rest = *self;
@@ -78,27 +79,27 @@ impl Slots {
         rest
     }
 
-    /// Whether a customer's account is in one of them; one of the bank's own is in none.
+    /// Returns whether a customer account is in one of the slots. The bank's own accounts are in none.
     pub fn holds(&self, account: AccountId) -> bool {
         matches!(home(account), Home::Slot(slot) if self.has(slot))
     }
 
-    /// Whether it is for these to say what becomes of a reservation.
+    /// Returns whether one of the slots owns a pending transfer and so decides its outcome.
     pub fn decide(&self, pending: &Transfer) -> bool {
         keeper(pending).is_some_and(|slot| self.has(slot))
     }
 }
 
-/// Which of two copies a book is.
+/// A book's role in a shard split.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Side {
-    /// It goes on with what stays, and with the bank's own.
+    /// Keeps the remaining customers and the bank's own accounts.
     Parent,
-    /// It takes over those who move.
+    /// Takes over the customers that move.
     Child,
 }
 
-/// The slot that says what becomes of a reservation: its payer's, or its payee's where the bank pays.
+/// Returns the slot that owns a pending transfer: the payer's, or the payee's if the bank pays.
 pub fn keeper(pending: &Transfer) -> Option<Slot> {
     match path(pending) {
         Path::Within(slot) | Path::Between(slot, _) => Some(slot),
@@ -106,18 +107,18 @@ pub fn keeper(pending: &Transfer) -> Option<Slot> {
     }
 }
 
-/// Where an account lives.
+/// The placement of an account.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Home {
-    /// With its customer.
+    /// In its customer's slot.
     Slot(Slot),
-    /// In parts, on every shard.
+    /// Partitioned across all shards.
     Everywhere,
-    /// Not named: a post or a void inherits it.
+    /// Unspecified: a post or void inherits the account from its pending transfer.
     Inherited,
 }
 
-/// Where the account with this id lives.
+/// Returns the placement of the account with this id.
 pub fn home(account: AccountId) -> Home {
     let id = account.get();
     let (upper, lower) = ((id >> 64) & u128::from(u64::MAX), id & u128::from(u64::MAX));
@@ -129,23 +130,23 @@ pub fn home(account: AccountId) -> Home {
     }
 }
 
-/// The slot that a transfer belongs to, or both if they differ.
+/// The slot that a transfer is routed to, or both slots if its accounts differ.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Path {
-    /// Both accounts are there, or the bank's own part is.
+    /// Both accounts are in this slot, or one of them is the local part of a bank account.
     Within(Slot),
-    /// From one customer to another, whose slots may lie on different shards.
+    /// Between two customers, whose slots may be on different shards.
     Between(Slot, Slot),
-    /// Ends a pending transfer and names no account: wherever that one is.
+    /// Resolves a pending transfer without naming an account, so it follows the pending transfer.
     WithPending,
 }
 
-/// Where a transfer goes.
+/// Returns a transfer's route.
 pub fn path(transfer: &Transfer) -> Path {
     let resolving_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
     if transfer.flags.intersects(resolving_flags) {
-        // The end of a reservation goes where the reservation is: with its payer, and with its payee where the bank
-        // pays. What neither account tells has to be looked for.
+        // A post or void is routed to its pending transfer's slot: the payer's, or the payee's if the bank
+        // pays. If neither account determines the slot, it must be looked up.
         return match (home(transfer.debit_account_id), home(transfer.credit_account_id)) {
             (Home::Slot(payer), _) => Path::Within(payer),
             (Home::Everywhere, Home::Slot(payee)) => Path::Within(payee),
@@ -155,7 +156,7 @@ pub fn path(transfer: &Transfer) -> Path {
     match (home(transfer.debit_account_id), home(transfer.credit_account_id)) {
         (Home::Slot(debit), Home::Slot(credit)) if debit != credit => Path::Between(debit, credit),
         (Home::Slot(slot), _) | (_, Home::Slot(slot)) => Path::Within(slot),
-        // Between two of the bank's own accounts: any shard will do, but always the same one.
+        // Between two of the bank's own accounts, any shard works as long as the choice is deterministic.
         (Home::Everywhere | Home::Inherited, Home::Everywhere | Home::Inherited) => {
             let id = transfer.id.get();
             let folded = (id >> 64) ^ (id & u128::from(u64::MAX));

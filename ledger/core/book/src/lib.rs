@@ -1,17 +1,18 @@
-//! The book: accounts and transfers (and loans) as a pure function of the log.
+//! The book: a state machine of accounts, transfers and loans that is a pure function of the log.
 //!
-//! **Invariants.** Same commands in, same bytes out, on every replica and release. No clock, disk, network,
-//! thread, randomness, hash order or float. Debits equal credits in every ledger after every command.
+//! **Invariants.** The same commands produce the same bytes on every replica and in every release. The crate
+//! uses no clock, disk, network, threads, randomness, hash iteration order or floating point. Debits equal
+//! credits in every ledger after every command.
 //!
-//! **Layers**, from the top down; a module imports only what lies below it.
+//! **Layers**, from top to bottom. A module imports only from lower layers.
 //!
-//! | modules | what they do |
+//! | modules | responsibility |
 //! |---|---|
-//! | `apply` | finds for each command of the log what carries it out; [`read`], [`snapshot`] and `shard_split` stand beside it |
-//! | `command_batch`, `history` | a command's stamps and linked chains; records of what moves no money |
-//! | `post`, `plan` | writing, which cannot refuse; reading, which may |
-//! | [`book`], [`prefetch`], [`command`] | the whole state; what storage looked up for a command; the commands |
-//! | [`loan`], [`deposit`], [`purpose`], [`customer`], [`receivables`], [`decision`], [`payment_files`], [`accounts`], [`pendings`], [`tail`] | each subject's rules and its part of the state |
+//! | `apply` | dispatches each log command to its handler; [`read`], [`snapshot`] and `shard_split` are in the same layer |
+//! | `command_batch`, `history` | a command's timestamps and linked chains; non-money records |
+//! | `post`, `plan` | the write phase, which cannot reject; the read phase, which may |
+//! | [`book`], [`prefetch`], [`command`] | the complete state; data that storage prefetched for a command; the commands |
+//! | [`loan`], [`deposit`], [`purpose`], [`customer`], [`receivables`], [`decision`], [`payment_files`], [`accounts`], [`pendings`], [`tail`] | the rules and state of each domain |
 //! | [`account`], [`transfer`], [`status`], [`quantity`] and others | types and constants |
 
 #![deny(clippy::arithmetic_side_effects, clippy::as_conversions, clippy::float_arithmetic)]
@@ -94,7 +95,7 @@ pub use read::{Entry, Position, TimestampRange};
 pub use status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 pub use transfer::{Transfer, TransferFlags};
 
-// Names of earlier releases, for programs that use them.
+// Names from earlier releases, kept for compatibility.
 #[doc(hidden)]
 pub use payment_files as batches;
 #[doc(hidden)]

@@ -1,9 +1,9 @@
-//! Looking ahead: the memory that the next transfers need is asked for before they are planned.
+//! Cache prefetching: touches the memory that the next transfers need before they are planned.
 //!
-//! Ids are spread evenly, so nearly every account stands in memory that no cache holds; one after the other, each
-//! would cost its full latency. A first pass reads the index entries of a whole group, a second the accounts that
-//! they name; within a pass no read waits for another, so the processor overlaps them. Nothing is decided here:
-//! planning looks everything up again, and finds it near.
+//! Ids are uniformly distributed, so almost every account access is a cache miss, and sequential accesses
+//! would each pay the full memory latency. A first pass reads the index entries of a whole group, and a
+//! second pass reads the accounts that they point to. Reads within a pass are independent, so the CPU
+//! overlaps them. Nothing is decided here: planning repeats every lookup and finds the data in cache.
 
 use crate::accounts::Accounts;
 use crate::deposit::register::Deposits;
@@ -12,10 +12,10 @@ use crate::slots::hash_of;
 use crate::tail::Tail;
 use crate::transfer::{Transfer, TransferFlags};
 
-/// How many transfers are looked at together: enough to overlap, few enough to stay in the first cache.
+/// Transfers per prefetch group: enough to overlap the reads, few enough to fit in the L1 cache.
 pub(crate) const GROUP: usize = 32;
 
-/// Brings near what planning `transfers` will read.
+/// Prefetches the data that planning `transfers` will read.
 pub(crate) fn look_ahead(accounts: &Accounts, deposits: &Deposits, tail: &Tail, transfers: &[Transfer]) {
     let mut sink = 0u64;
     let mut hashes = [[0u32; 2]; GROUP];
@@ -37,13 +37,15 @@ pub(crate) fn look_ahead(accounts: &Accounts, deposits: &Deposits, tail: &Tail, 
     core::hint::black_box(sink);
 }
 
-/// Whether a transfer is only reserved for now: its id gets its place in the index with its record.
+/// Returns whether a transfer is an outgoing cross-shard reservation. Its id enters the index only when its
+/// record is written.
 fn is_outgoing_reservation(transfer: &Transfer) -> bool {
     let resolving_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
     transfer.flags.contains(TransferFlags::TO_ELSEWHERE) && !transfer.flags.intersects(resolving_flags)
 }
 
-/// The same for decisions about payments to other shards: what is reserved for each lies wherever there was room.
+/// Prefetches for decisions on cross-shard payments, whose pending entries are scattered over whichever slots
+/// were free.
 #[cold]
 pub(crate) fn look_ahead_for_decisions(pendings: &Pendings, transfers: &[Transfer]) {
     let is_decision = |transfer: &&Transfer| transfer.flags.contains(TransferFlags::TO_ELSEWHERE);

@@ -1,21 +1,21 @@
-//! How a record of the journal moves the balances of its two accounts, told from the record alone: for walks through
-//! history. What a plan posts (`plan/mod.rs`) comes to the same.
+//! The effect of a journal record on the balances of its two accounts, derived from the record alone. Used to
+//! traverse history. It matches what a plan posts (`plan/mod.rs`).
 
 use crate::account::Balances;
 use crate::quantity::Amount;
 use crate::transfer::TransferFlags;
 
-/// Which of a record's two accounts.
+/// Selects one of a record's two accounts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AccountSide {
-    /// The one that is debited.
+    /// The debit account.
     Debit,
-    /// The one that is credited.
+    /// The credit account.
     Credit,
 }
 
 impl AccountSide {
-    /// Its pending and its posted balance.
+    /// Returns the pending and posted balances for this side.
     fn select(self, balances: &mut Balances) -> (&mut Amount, &mut Amount) {
         match self {
             Self::Debit => (&mut balances.debits_pending, &mut balances.debits_posted),
@@ -24,19 +24,20 @@ impl AccountSide {
     }
 }
 
-/// What a record does to both accounts, each on its side.
+/// A record's effect on both accounts, each on its own side.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct Movement {
-    /// Comes to the pending balance.
+    /// Added to the pending balance.
     pub reserved: Amount,
-    /// Leaves the pending balance.
+    /// Subtracted from the pending balance.
     pub released: Amount,
-    /// Comes to the posted balance.
+    /// Added to the posted balance.
     pub posted: Amount,
 }
 
 impl Movement {
-    /// Of a record with these flags and this amount; `reserved` is what its reservation had, where it ends one.
+    /// Returns the movement of a record with these flags and amount. If the record resolves a pending
+    /// transfer, `reserved` is that transfer's amount.
     pub fn of(flags: TransferFlags, amount: Amount, reserved: Amount) -> Self {
         let zero = Self::default();
         if flags.intersects(TransferFlags::BURNED.with(TransferFlags::NON_MONEY)) {
@@ -52,14 +53,14 @@ impl Movement {
         }
     }
 
-    /// Moves the balances of the account on that side. `false` where they cannot come from this record, as with forged bytes: then
-    /// they wrap.
+    /// Applies the movement to the account on `side`. Returns `false` if the balances are inconsistent with
+    /// the record, as with forged data. In that case they wrap around.
     pub fn post(self, balances: &mut Balances, side: AccountSide) -> bool {
         let (pending, posted) = side.select(balances);
         add(pending, self.reserved) & subtract(pending, self.released) & add(posted, self.posted)
     }
 
-    /// The reverse of [`Movement::post`]: what the balances were before the record.
+    /// The inverse of [`Movement::post`]: restores the balances from before the record.
     pub fn take_back(self, balances: &mut Balances, side: AccountSide) -> bool {
         let (pending, posted) = side.select(balances);
         add(pending, self.released) & subtract(pending, self.reserved) & subtract(posted, self.posted)

@@ -1,24 +1,27 @@
-//! Non-money records: applied commands that move no money, as records of the journal.
+//! Non-money records: journal records of applied commands that move no money.
 //!
-//! A limit that was set, a version of a product, a loan event beyond paying out and repaying, a business date that
-//! began, an order to the registry of payment files, another caller: each is told whole by a run of records, so that it is
-//! sealed, bound by proofs and told by the change feed as transfers are. What pays out or repays is told by its transfers.
+//! These cover limit changes, product versions, loan events other than disbursements and repayments, new
+//! business dates, payment file registry commands and caller changes. Each is stored in full as a run of
+//! journal records, so it is sealed, covered by proofs and published in the change feed just like a transfer.
+//! Disbursements and repayments are represented by their transfers.
 //!
-//! A non-money record is a head and, behind it, its body in parts of 32 bytes. All bear
-//! [`TransferFlags::NON_MONEY`](crate::TransferFlags::NON_MONEY), no id and no account, and the stamp of the last transfer before,
-//! so that stamps never fall along the journal and an import may go on behind it.
+//! A non-money record consists of a header followed by its body in 32-byte parts. All of them have
+//! [`TransferFlags::NON_MONEY`](crate::TransferFlags::NON_MONEY), no id, no accounts, and the timestamp of
+//! the preceding transfer. Timestamps therefore never decrease in the journal, and an import can continue
+//! after the record.
 //!
-//! | field | in the head | in a part |
+//! | field | in the header | in a part |
 //! |---|---|---|
-//! | `code` | what it is, never zero | zero |
-//! | `timeout` | how long the body is | how much of it is left, this part included |
+//! | `code` | the record type, never zero | zero |
+//! | `timeout` | the body length | the remaining length, including this part |
 //! | `user_data_128` | the account, loan, product or file | the second 16 bytes, little-endian |
 //! | `amount` | the product of a product or loan event | the first 16 bytes, little-endian |
-//! | `user_data_64`, `user_data_32`, `ledger` | the command's own stamp, its day, its currency | zero |
+//! | `user_data_64`, `user_data_32`, `ledger` | the command's own timestamp, date and currency | zero |
 //!
-//! The body is a command of one event, as the log keeps it. **Invariant.** A run stands together: the records of one of them
-//! follow each other. Limits: a body of at most [`BODY_MAX`] bytes, as no command of one event is longer. Not told: how
-//! the memory of a book is kept. Tested here, and by feeds from which a book is made again in the ledger's tests.
+//! The body is a single-event command in its log encoding. **Invariant.** The journal records of one run are
+//! contiguous. Limits: a body is at most [`BODY_MAX`] bytes, because no single-event command is longer. Not
+//! recorded: how a book manages its memory. Tested here, and by ledger tests that rebuild a book from its
+//! feed.
 
 use crate::agreement::command::AgreementCommand;
 use crate::loan::command::LoanCommand;
@@ -29,75 +32,77 @@ use crate::quantity::{Amount, BusinessDate, Code, LedgerCode, Timestamp, Timeout
 use crate::transfer::{Transfer, TransferFlags};
 use zerocopy::FromBytes;
 
-/// The code of a business date's non-money record.
+/// The non-money record code for a new business date.
 pub const BUSINESS_DATE_CODE: u16 = 9_300;
-/// The code of a product's non-money record.
+/// The non-money record code for a product.
 pub const PRODUCT_CODE: u16 = 9_301;
-/// The code of a limit's non-money record.
+/// The non-money record code for a limit change.
 pub const LIMIT_CODE: u16 = 9_302;
-/// The code of the non-money record of an order to the registry of payment files. A loan event's one bears the code of its transfers.
+/// The non-money record code for a payment file registry command. A loan event's record uses the code of its
+/// transfers.
 pub const FILE_CODE: u16 = 9_303;
-/// The code of the non-money record that names who asks for the commands behind it.
+/// The non-money record code for the caller of the commands that follow.
 pub const CALLER_CODE: u16 = 9_304;
-/// The code of the non-money record that says who may do what from there on.
+/// The non-money record code for the permissions that apply from that point on.
 pub const GRANTS_CODE: u16 = 9_307;
 
-/// The code of a deposit product's non-money record.
+/// The non-money record code for a deposit product.
 pub const DEPOSIT_PRODUCT_CODE: u16 = 9_305;
-/// The code of the non-money record of what is agreed on an account.
+/// The non-money record code for an agreement on an account.
 pub const AGREEMENT_CODE: u16 = 9_306;
 
-/// The longest body.
+/// Maximum body length.
 pub const BODY_MAX: usize = 1 << 17;
 
-/// How much of a body a record holds.
+/// Body bytes per journal record.
 const PART_BYTES: usize = 32;
 
-/// The most records of the journal that one of them takes.
+/// Maximum number of journal records in one non-money record.
 pub const NON_MONEY_RECORDS_MAX: usize = 1 + BODY_MAX / PART_BYTES;
 
-/// An applied command that moved no money, with what readers choose by.
+/// An applied command that moved no money, with the fields that readers filter by.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NonMoneyRecord {
-    /// What it is.
+    /// The record type.
     pub code: Code,
-    /// Currency, where it is of one.
+    /// The currency, if applicable.
     pub ledger: LedgerCode,
     /// The account, loan, product or file.
     pub about: u128,
-    /// The product, if it is of one.
+    /// The product, if applicable.
     pub product_id: ProductId,
-    /// The day from which it counts, or that began; 1970-01-01 where it is of none.
+    /// The effective date, or the business date that started. 1970-01-01 if not applicable.
     pub day: BusinessDate,
-    /// When it was applied.
+    /// The time it was applied.
     pub stamp: Timestamp,
-    /// The command.
+    /// The encoded command.
     pub body: Vec<u8>,
 }
 
-/// What a non-money record tells.
+/// The decoded content of a non-money record.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Applied {
-    /// An account has this limit from now on.
+    /// An account's limit changed.
     Limit(LimitChange),
-    /// A product came into force, a loan event was entered, or the day before a new business date was closed.
+    /// A product came into force, a loan event was accepted, or the day before a new business date was
+    /// closed.
     Loans(LoanCommand),
-    /// The registry of payment files took an order.
+    /// The payment file registry accepted a command.
     File(BatchOrder),
-    /// A deposit product came into force, or something was agreed on an account.
+    /// A deposit product came into force, or an agreement on an account was made.
     Agreements(AgreementCommand),
-    /// What bears a later stamp than this record, up to the next one of its kind, was asked for by this principal; where it is
-    /// empty, by nobody who was named.
+    /// The principal that requested everything with a later timestamp, up to the next caller record. Empty
+    /// means anonymous.
     Caller(String),
-    /// Who may do what from here on, in JSON: a cluster's books judge by it.
+    /// The permissions from this point on, as JSON. A cluster's ledger uses them for authorisation.
     Grants(String),
 }
 
 impl NonMoneyRecord {
-    /// What it tells.
+    /// Decodes the body.
     ///
     /// # Errors
-    /// In words, where the body is no command of this release.
+    /// Returns an error message if the body is not a command that this release supports.
     pub fn applied(&self) -> Result<Applied, String> {
         match self.code.get() {
             LIMIT_CODE => match LimitChange::read_from_bytes(&self.body) {
@@ -151,35 +156,35 @@ fn halves(padded: [u8; PART_BYTES]) -> [[u8; 16]; 2] {
     [first, second].map(|half| half.try_into().expect("half of 32 bytes is 16"))
 }
 
-/// What a record of the journal is to a reader of non-money records.
+/// The result of passing one journal record to a non-money record reader.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ReadStep {
-    /// The last part of a non-money record.
+    /// The last part, which completes a non-money record.
     Whole(NonMoneyRecord),
-    /// A part of a non-money record that goes on.
+    /// A part of a non-money record that is not complete yet.
     Part,
-    /// A part of a non-money record whose beginning the reader has not met.
+    /// A part of a non-money record whose start the reader has not seen.
     Stray,
 }
 
-/// Puts non-money records together, part by part.
+/// Reassembles non-money records from their parts.
 #[derive(Clone, Default)]
 pub struct NonMoneyReader {
     partial: Option<(NonMoneyRecord, usize)>,
 }
 
 impl NonMoneyReader {
-    /// Whether a non-money record has begun and goes on.
+    /// Returns whether a non-money record is partially read.
     pub fn is_within(&self) -> bool {
         self.partial.is_some()
     }
 
-    /// Lets go of what has begun: its next records are missing.
+    /// Discards the partial record because its next parts are missing.
     pub fn lose(&mut self) {
         self.partial = None;
     }
 
-    /// Takes the next record that bears [`TransferFlags::NON_MONEY`].
+    /// Consumes the next record that has [`TransferFlags::NON_MONEY`].
     pub fn take(&mut self, record: &Transfer) -> ReadStep {
         let length = usize::try_from(record.timeout.get()).unwrap_or(usize::MAX);
         let (non_money, remaining) = if record.code.is_zero() {
@@ -210,7 +215,7 @@ impl NonMoneyReader {
     }
 }
 
-/// The non-money record that ends where some records of the journal end, if one does.
+/// Returns the non-money record that ends exactly at the end of `records`, if any.
 pub fn last_in(records: &[Transfer]) -> Option<NonMoneyRecord> {
     let is_header = |record: &Transfer| !record.code.is_zero();
     let (_, run) = records.split_at_checked(records.iter().rposition(is_header)?)?;

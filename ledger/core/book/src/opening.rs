@@ -1,48 +1,49 @@
-//! What goes beyond opening a bare account: a limit, an opening balance, the end of a whole chain of reservations.
+//! Extensions to plain account creation: limits, opening balances, and resolving a whole chain of pending
+//! transfers.
 
 use crate::account::{Account, AccountFlags};
 use crate::quantity::{AccountId, Amount, Timestamp, TransferId};
 use crate::transfer::{Transfer, TransferFlags};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// An account to be opened with a limit, an opening balance, or both; 256 bytes.
+/// A request to open an account with a limit, an opening balance, or both. 256 bytes.
 ///
-/// An opening balance is a transfer like any other: it is posted against a contra account, under an id of its
-/// own, so that debits equal credits from the first moment. Account and transfer are made together or not at all.
-/// Each event takes two stamps, the account's and, right after it, the transfer's.
+/// An opening balance is an ordinary transfer with its own id, posted against a contra account, so debits
+/// equal credits from the start. The account and the transfer are created atomically. Each event uses two
+/// consecutive timestamps: the account's, then the transfer's.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct AccountOpening {
     /// As in [`Command::CreateAccounts`](crate::Command::CreateAccounts).
     pub account: Account,
-    /// How far the account may go beyond its flag's rule; zero is none.
+    /// The amount by which the account may exceed its flag's balance constraint, or zero for none.
     pub limit: Amount,
-    /// The opening balance as a debit; zero is none.
+    /// The opening debit balance, or zero.
     pub opening_debit: Amount,
-    /// The opening balance as a credit; zero is none.
+    /// The opening credit balance, or zero.
     pub opening_credit: Amount,
-    /// The other side of the opening balance.
+    /// The contra account for the opening balance.
     pub contra_account_id: AccountId,
-    /// The id of the transfer that posts it.
+    /// The id of the opening balance transfer.
     pub transfer_id: TransferId,
-    /// Zero; anything else is `reserved_field`.
+    /// Must be zero. Any other value is rejected with `reserved_field`.
     pub reserved: [u128; 3],
 }
 
 const _: () = assert!(size_of::<AccountOpening>() == 256);
 
 impl AccountOpening {
-    /// Whether there is a balance to be posted.
+    /// Returns whether there is an opening balance to post.
     pub const fn has_balance(&self) -> bool {
         !self.opening_debit.is_zero() || !self.opening_credit.is_zero()
     }
 
-    /// Whether it asks for a debit and a credit at once, which is refused.
+    /// Returns whether both a debit and a credit balance are specified, which is rejected.
     pub const fn has_two_sides(&self) -> bool {
         !self.opening_debit.is_zero() && !self.opening_credit.is_zero()
     }
 
-    /// The transfer that posts its balance to the account, as that is opened.
+    /// Builds the transfer that posts the opening balance to the newly opened account.
     pub(crate) fn transfer(&self, opened: &Account) -> Transfer {
         let is_debit = !self.opening_debit.is_zero();
         let (debit, credit) =
@@ -62,34 +63,34 @@ impl AccountOpening {
     }
 }
 
-/// The transfer's stamp, behind the account's.
+/// Returns the transfer's timestamp, which directly follows the account's.
 pub(crate) fn next_timestamp(timestamp: Timestamp) -> Timestamp {
     Timestamp::new(timestamp.get().saturating_add(1))
 }
 
-/// A change of an account's limit.
+/// A change to an account's limit.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct LimitChange {
-    /// Whose.
+    /// The account.
     pub account_id: AccountId,
-    /// The limit from now on; zero takes it away.
+    /// The new limit. Zero removes it.
     pub limit: Amount,
 }
 
-/// Posts or voids, all together, the open pending transfers that were made by one linked chain.
+/// Atomically posts or voids the open pending transfers that one linked chain created.
 ///
-/// The transfers that do it bear the ids `id`, `id + 1`, ... in the order of the chain. A retry answers `exists`.
+/// The resolving transfers get the ids `id`, `id + 1`, ... in chain order. A retry returns `exists`.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct ChainEnd {
-    /// The first of the ids.
+    /// The id of the first resolving transfer.
     pub id: TransferId,
-    /// Any open member of the chain.
+    /// Any open pending transfer in the chain.
     pub pending_id: TransferId,
     /// [`TransferFlags::POST_PENDING_TRANSFER`] or [`TransferFlags::VOID_PENDING_TRANSFER`].
     pub flags: TransferFlags,
-    /// Zero.
+    /// Must be zero.
     pub reserved: [u16; 7],
 }
 

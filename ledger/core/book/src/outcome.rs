@@ -1,49 +1,52 @@
-//! What a command's events come to, and how many events a command may hold.
+//! Outcomes of a command's events, and limits on the number of events per command.
 
 use crate::account::Balances;
 use crate::quantity::Timestamp;
 use crate::status::{CreateAccountStatus, CreateTransferStatus};
 
-/// The most events in one command: 1 MiB of records less one header, as in the protocol that Fen's users know.
+/// Maximum events per command: 1 MiB of records minus one header, as in the protocol that Fen's users already
+/// know.
 pub const EVENTS_MAX: usize = 8_189;
 
-/// The most chains that one command ends: each may have as many members as a command has events.
+/// Maximum chains resolved by one command. Each chain may have as many transfers as a command has events.
 pub const CHAIN_ENDS_MAX: usize = 64;
 
-/// The answer to one event: when it was posted (of the first time, for `exists`), or when it was refused.
+/// The result of one event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Outcome<S> {
-    /// See above.
+    /// The time the event was posted or rejected. For `exists`, the time of the original posting.
     pub timestamp: Timestamp,
-    /// Why.
+    /// The event's status.
     pub status: S,
 }
 
-/// The answer to a transfer, with what its accounts held right after it; refused, what they hold is not told.
+/// The result of a transfer, with its accounts' balances immediately afterwards. A rejected transfer has no
+/// balances.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Receipt {
-    /// As without balances.
+    /// The same outcome as without balances.
     pub outcome: Outcome<CreateTransferStatus>,
-    /// Of the debit account.
+    /// The debit account's balances.
     pub debit: Option<Balances>,
-    /// Of the credit account.
+    /// The credit account's balances.
     pub credit: Option<Balances>,
 }
 
-/// The answer to an opening: the account's, and why its opening balance was refused, where it was.
+/// The result of opening an account, with the reason if its opening balance was rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct OpeningStatus {
-    /// [`CreateAccountStatus::OpeningBalanceRefused`] where the transfer is why.
+    /// The account's status. [`CreateAccountStatus::OpeningBalanceRefused`] if the transfer caused the
+    /// rejection.
     pub account: CreateAccountStatus,
-    /// Why.
+    /// The reason why the opening balance transfer was rejected.
     pub transfer: Option<CreateTransferStatus>,
 }
 
-/// The answer to the end of a chain.
+/// The result of resolving a chain.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ChainOutcome {
-    /// Created, or the first refusal among the members; then none of them was ended.
+    /// Created, or the first rejection in the chain, in which case no transfer was resolved.
     pub outcome: Outcome<CreateTransferStatus>,
-    /// How many pending transfers were ended.
+    /// Number of pending transfers resolved.
     pub members: u32,
 }

@@ -1,45 +1,49 @@
-//! Tables of fixed records in 64 KiB pages: what the book keeps in memory and a checkpoint writes to disk.
+//! Tables of fixed-size records in 64 KiB pages. The book keeps them in memory, and checkpoints write them to
+//! disk.
 //!
-//! **Invariants.** A slot never moves. Between [`PagedTable::freeze`] and the last page that
-//! [`PagedTable::take_frozen`] hands out, every page that was changed before the freeze is copied exactly once,
-//! as it was at the freeze: by `take_frozen`, or before it by a write. So a checkpoint sees one moment while commands go on.
+//! **Invariants.** A slot never moves. Between [`PagedTable::freeze`] and the last page returned by
+//! [`PagedTable::take_frozen`], every page that was dirty at the freeze is copied exactly once, in its state
+//! at the freeze: either by `take_frozen` or by an earlier write. A checkpoint therefore sees a single point
+//! in time while commands continue.
 //!
-//! One command may write to ten thousand pages, whose copies would take a second. So a write to a page that is to be copied keeps the
-//! record that it changes, which the copy has back, and only one in `WRITES_PER_COPY` copies its page.
+//! One command may write to ten thousand pages, and copying them all would take a second. A write to a frozen
+//! page therefore saves only the old value of the record, which is restored in the page's copy. Only one
+//! write in `WRITES_PER_COPY` copies its whole page.
 
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
-/// Bytes in a page.
+/// Page size in bytes.
 pub const PAGE_BYTES: usize = 65_536;
 
-/// While pages wait to be copied, a write takes half a microsecond longer for that, and of the accounts an eighth is kept at most.
+/// While pages are waiting to be copied, this adds half a microsecond per write, and at most an eighth of the
+/// accounts is saved.
 const WRITES_PER_COPY: usize = if cfg!(test) { 4 } else { 64 };
 
-/// A page as it was at the freeze.
+/// A page's contents at the freeze.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PageCopy {
-    /// Which page of its table.
+    /// The page number within its table.
     pub page: u32,
-    /// Its records' bytes, zeros behind them: exactly [`PAGE_BYTES`].
+    /// The records' bytes, zero-padded to exactly [`PAGE_BYTES`].
     pub bytes: Vec<u8>,
 }
 
-/// What became of a page since the last checkpoint.
+/// A page's state relative to the last checkpoint.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum PageState {
-    /// As the last checkpoint has it.
+    /// Unchanged since the last checkpoint.
     Clean,
-    /// Changed since.
+    /// Modified since the last checkpoint.
     Dirty,
-    /// Changed before the running checkpoint's freeze, not yet copied.
+    /// Modified before the running checkpoint's freeze, and not copied yet.
     Frozen,
 }
 
-/// A record that a page can hold.
+/// A record that can be stored in a page.
 pub trait Record: Copy + Default + FromBytes + IntoBytes + Immutable + KnownLayout {}
 impl<T: Copy + Default + FromBytes + IntoBytes + Immutable + KnownLayout> Record for T {}
 
-/// The bytes of a page that holds these records.
+/// Serializes records into a zero-padded page.
 pub fn page_bytes<T: Record>(records: &[T]) -> Vec<u8> {
     let (mut bytes, records) = (vec![0; PAGE_BYTES], records.as_bytes());
     assert!(records.len() <= PAGE_BYTES, "a page's records fit a page");
@@ -47,27 +51,27 @@ pub fn page_bytes<T: Record>(records: &[T]) -> Vec<u8> {
     bytes
 }
 
-/// A page in memory: aligned to cache lines, so that a record of 128 bytes lies on two of them, not on three.
+/// An in-memory page. Aligned so that a 128-byte record spans two cache lines rather than three.
 #[derive(FromBytes)]
 #[repr(C, align(64))]
 struct Page<T, const PER_PAGE: usize>([T; PER_PAGE]);
 
-/// A record of a frozen page, before a write changed it.
+/// The value of a record in a frozen page before a write changed it.
 struct SavedRecord<T> {
     record: T,
     index_in_page: u16,
-    /// The one that was kept before it of the same page, counted from 1; 0 is none.
+    /// The 1-based index of the previous saved record of the same page, or 0 for none.
     previous: u32,
 }
 
-/// A growing table of records, `PER_PAGE` to a page: as many as fit.
+/// A growable table of records. `PER_PAGE` is the number of records that fit in a page.
 pub struct PagedTable<T, const PER_PAGE: usize> {
     pages: Vec<Box<Page<T, PER_PAGE>>>,
     states: Vec<PageState>,
     len: usize,
     copies: Vec<PageCopy>,
     saved: Vec<SavedRecord<T>>,
-    /// For each page the last record of it that is kept, as in [`SavedRecord::before`].
+    /// The most recently saved record of each page, encoded as in [`SavedRecord::previous`].
     last_saved: Vec<u32>,
     next_frozen: usize,
 }
@@ -80,7 +84,7 @@ fn empty_page<T: Record, const PER_PAGE: usize>() -> Box<Page<T, PER_PAGE>> {
     Page::new_box_zeroed().expect("there is memory for one more page")
 }
 
-/// How many records fit a page.
+/// Returns the number of records that fit in a page.
 #[allow(
     clippy::arithmetic_side_effects,
     reason = "evaluated by the compiler: a record of no size does not build"
@@ -96,24 +100,24 @@ impl<T: Record, const PER_PAGE: usize> Default for PagedTable<T, PER_PAGE> {
 }
 
 impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
-    /// An empty table.
+    /// Creates an empty table.
     pub fn new() -> Self {
         const { assert!(PER_PAGE == per_page::<T>(), "a page holds as many records as fit") };
         let (pages, states, copies) = (Vec::new(), Vec::new(), Vec::new());
         Self { pages, states, len: 0, copies, saved: Vec::new(), last_saved: Vec::new(), next_frozen: 0 }
     }
 
-    /// How many records it holds.
+    /// Returns the number of records.
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether it holds none.
+    /// Returns whether the table is empty.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// The page of a slot, and its place there.
+    /// Returns a slot's page and its index within that page.
     #[inline]
     #[allow(
         clippy::arithmetic_side_effects,
@@ -123,14 +127,14 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         (slot / PER_PAGE, slot % PER_PAGE)
     }
 
-    /// The record in `slot`, which must exist.
+    /// Returns the record in `slot`, which must exist.
     #[inline]
     pub fn get(&self, slot: usize) -> &T {
         let (page, locate) = Self::locate(slot);
         &self.pages[page].0[locate]
     }
 
-    /// The record in `slot`, which must exist, to be changed.
+    /// Returns a mutable reference to the record in `slot`, which must exist.
     #[inline]
     pub fn get_mut(&mut self, slot: usize) -> &mut T {
         let (page, locate) = Self::locate(slot);
@@ -153,7 +157,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         slot
     }
 
-    /// All records in slot order.
+    /// Returns all records in slot order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &T> {
         (0..self.len).map(|slot| self.get(slot))
     }
@@ -179,10 +183,11 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             u32::try_from(self.saved.len()).expect("64 records for each page are below 2^32");
     }
 
-    /// A page as it was at the freeze.
+    /// Copies a page in its state at the freeze.
     fn copy(&mut self, page: usize) -> PageCopy {
         let mut bytes = page_bytes(&self.pages[page].0);
-        // From the last one back: the first of a place is as it was at the freeze.
+        // Apply saved records from newest to oldest: the oldest one for each index has the value at the
+        // freeze.
         let mut next = core::mem::take(&mut self.last_saved[page]);
         let index = |number: u32| usize::try_from(number.checked_sub(1)?).ok();
         while let Some(saved_record) = index(next).map(|index| &self.saved[index]) {
@@ -193,10 +198,10 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         PageCopy { page: u32::try_from(page).expect("a table has fewer than 2^32 pages"), bytes }
     }
 
-    /// Takes the changed pages as they are now for a checkpoint; returns how many there are.
+    /// Freezes the dirty pages in their current state for a checkpoint, and returns their number.
     ///
     /// # Panics
-    /// When an earlier freeze has not been taken to its end: two checkpoints never overlap.
+    /// Panics if pages of an earlier freeze have not been taken yet. Checkpoints never overlap.
     pub fn freeze(&mut self) -> usize {
         assert!(!self.has_frozen(), "a checkpoint ends before the next one begins");
         (self.next_frozen, self.saved) = (0, Vec::new());
@@ -213,13 +218,14 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         count
     }
 
-    /// Whether pages of the last freeze are still to be taken.
+    /// Returns whether pages of the last freeze remain to be taken.
     pub fn has_frozen(&self) -> bool {
         !self.copies.is_empty()
             || self.states[self.next_frozen.min(self.states.len())..].contains(&PageState::Frozen)
     }
 
-    /// Up to `pages_max` pages of the last freeze, and all that writes have copied meanwhile; empty at the end.
+    /// Returns up to `pages_max` pages of the last freeze, plus all pages that writes have copied in the
+    /// meantime. Empty when none remain.
     pub fn take_frozen(&mut self, pages_max: usize) -> Vec<PageCopy> {
         let mut pages = core::mem::take(&mut self.copies);
         while pages.len() < pages_max && self.next_frozen < self.states.len() {
@@ -236,7 +242,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         pages
     }
 
-    /// Appends a page of a checkpoint while a table is being restored.
+    /// Appends a checkpoint page while the table is being restored.
     pub(crate) fn restore_page(&mut self, bytes: &[u8]) {
         let mut page: Box<Page<T, PER_PAGE>> = empty_page();
         let records = page.0.as_mut_bytes();
@@ -246,14 +252,16 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         self.last_saved.push(0);
     }
 
-    /// The records of the page that was restored last, with their slots. Behind the table's last record come empty ones.
+    /// Returns the records of the most recently restored page with their slots. Records past the end of the
+    /// table are empty.
     pub(crate) fn last_restored_page(&self) -> impl Iterator<Item = (u32, &T)> {
         let page = self.pages.len().saturating_sub(1);
         let first = u32::try_from(page.saturating_mul(PER_PAGE)).unwrap_or(u32::MAX);
         (first..).zip(self.pages.last().into_iter().flat_map(|page| &page.0))
     }
 
-    /// Ends restoring: says how many records the pages hold. False where the pages are too few or too many.
+    /// Finishes restoring by setting the record count. Returns `false` if the number of pages does not match
+    /// it.
     #[must_use]
     pub(crate) fn restore_len(&mut self, len: usize) -> bool {
         self.len = len;
@@ -269,7 +277,7 @@ mod tests {
     use proptest::prelude::*;
     use std::collections::BTreeMap;
 
-    /// Eight to a page.
+    /// A record of which eight fit in a page.
     type Large = [[u64; 32]; 32];
     const PER_PAGE: usize = per_page::<Large>();
 
@@ -284,7 +292,7 @@ mod tests {
     fn step() -> impl Strategy<Value = Step> {
         prop_oneof![
             2 => Just(Step::Push),
-            // Some places again and again.
+            // Favour a few slots so that they are written repeatedly.
             12 => (prop_oneof![0..3_usize, any::<usize>()], any::<u64>()).prop_map(|(index, value)| Step::Write(index, value)),
             1 => Just(Step::Freeze),
             2 => (1..4_usize).prop_map(Step::Take),

@@ -1,10 +1,11 @@
-//! Open pending transfers: what they reserve, and when they lapse.
+//! Open pending transfers: their reserved amounts and expiry times.
 //!
-//! A pending transfer lives here from its reservation to its post, void or expiry; its record stays in the
-//! journal for ever. The table's free slots are zero records, found again after a restart.
+//! A pending transfer is stored here from its creation until it is posted, voided or expires. Its record
+//! stays in the journal permanently. Free table slots are zeroed records, which are rediscovered after a
+//! restart.
 //!
-//! So does a payment on its way to another shard ([`TransferFlags::TO_ELSEWHERE`]), which has no record yet: it is decided by its id alone, and
-//! never lapses.
+//! An in-flight payment to another shard ([`TransferFlags::TO_ELSEWHERE`]) is also stored here. It has no
+//! journal record yet, is resolved by its id alone, and never expires.
 
 use crate::account::Balances;
 use crate::bank_ids::HighestIds;
@@ -22,25 +23,25 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct Pending {
-    /// As it was posted to the journal.
+    /// The transfer as written to the journal.
     pub transfer: Transfer,
-    /// The stamp of the first member of the linked chain that it came with; its own where it came alone.
+    /// The timestamp of the first transfer in its linked chain, or its own if it was not linked.
     pub chain: Timestamp,
-    /// The accounts that it reserves on.
+    /// The slot of the debit account.
     pub debit: AccountSlot,
-    /// See above.
+    /// The slot of the credit account.
     pub credit: AccountSlot,
 }
 
 const _: () = assert!(size_of::<Pending>() == 144);
 
 impl Pending {
-    /// Whether the journal has a record of it: not of a payment on its way to another shard.
+    /// Returns whether the transfer has a journal record. An in-flight cross-shard payment has none.
     pub fn is_recorded(&self) -> bool {
         !self.transfer.flags.contains(TransferFlags::TO_ELSEWHERE)
     }
 
-    /// When it lapses; `None` is never.
+    /// Returns the expiry time, or `None` if the transfer never expires.
     pub fn expires_at(&self) -> Option<Timestamp> {
         if self.transfer.timeout.is_zero() {
             return None;
@@ -62,12 +63,13 @@ pub struct Pendings {
     expiries: BTreeMap<(Timestamp, Timestamp), usize>,
     by_account: BTreeMap<(AccountSlot, Timestamp), usize>,
     by_chain: BTreeMap<(Timestamp, Timestamp), usize>,
-    /// What those with a record reserve.
+    /// The amounts reserved by transfers that have a journal record.
     recorded: RecordedSums,
-    /// How many have none, and the highest ids among those since there was none of them.
+    /// The number of transfers without a record, and their highest ids since that number was last zero.
     unrecorded_len: usize,
     unrecorded_highest: HighestIds,
-    /// On a shard that was parted: whose reservations lapse here. The others stay open until their shard tells.
+    /// After a shard split, the slots whose pending transfers expire here. The others stay open until their
+    /// own shard reports the outcome.
     owned_slots: Option<Box<Slots>>,
 }
 
@@ -76,7 +78,7 @@ impl Pendings {
         Self::restore(PagedTable::new())
     }
 
-    /// Puts the table of a checkpoint into service: the indexes are made anew.
+    /// Restores from a checkpoint's table and rebuilds the indexes.
     pub(crate) fn restore(table: PagedTable<Pending, { per_page::<Pending>() }>) -> Self {
         let mut pendings = Self {
             index: SlotIndex::with_capacity(table.len()),
@@ -101,12 +103,12 @@ impl Pendings {
         pendings
     }
 
-    /// How many are open.
+    /// Returns the number of open pending transfers.
     pub fn len(&self) -> usize {
         self.index.len()
     }
 
-    /// Whether none is open.
+    /// Returns whether there are no open pending transfers.
     pub fn is_empty(&self) -> bool {
         self.index.is_empty()
     }
@@ -116,7 +118,7 @@ impl Pendings {
         self.index.find(hash_of(id.get()), has_id).map(index_of)
     }
 
-    /// The open pending transfer with this id.
+    /// Returns the open pending transfer with this id.
     pub fn get(&self, id: TransferId) -> Option<&Pending> {
         self.find(id).map(|position| self.table.get(position))
     }
@@ -156,12 +158,12 @@ impl Pendings {
         self.by_chain.insert((pending.chain, timestamp), position);
     }
 
-    /// Whether it is for this book to say what becomes of a reservation.
+    /// Returns whether this book owns a pending transfer and so decides its outcome.
     pub fn decides(&self, pending: &Pending) -> bool {
         self.owned_slots.as_ref().is_none_or(|slots| slots.decide(&pending.transfer))
     }
 
-    /// From now on only the reservations of these slots lapse here.
+    /// Restricts expiry on this shard to the pending transfers of these slots.
     pub(crate) fn set_owned_slots(&mut self, slots: &Slots) {
         self.owned_slots = Some(Box::new(*slots));
         self.expiries.clear();
@@ -175,7 +177,7 @@ impl Pendings {
         }
     }
 
-    /// Ends the pending transfer with this id, which must be open, and gives it back.
+    /// Removes and returns the pending transfer with this id, which must be open.
     pub(crate) fn close(&mut self, id: TransferId) -> Pending {
         let position = self.find(id).expect("only an open pending transfer is ended");
         let pending = *self.table.get(position);
@@ -199,30 +201,30 @@ impl Pendings {
         pending
     }
 
-    /// When the next one lapses.
+    /// Returns the time of the next expiry.
     pub fn next_expiry(&self) -> Option<Timestamp> {
         self.expiries.first_key_value().map(|((expires_at, _), _)| *expires_at)
     }
 
-    /// The first that has lapsed at `now`, by moment of expiry, then by age.
+    /// Returns the first transfer that has expired at `now`, ordered by expiry time and then by age.
     pub(crate) fn first_expired(&self, now: Timestamp) -> Option<Pending> {
         let ((expires_at, _), position) = self.expiries.first_key_value()?;
         (*expires_at <= now).then(|| *self.table.get(*position))
     }
 
-    /// Those that reserve on an account, oldest first.
+    /// Returns an account's pending transfers, oldest first.
     pub fn of_account(&self, slot: AccountSlot) -> impl Iterator<Item = &Pending> {
         self.by_account.range((slot, Timestamp::ZERO)..=(slot, Timestamp::MAX)).map(|(_, position)| self.table.get(*position))
     }
 
-    /// Payments on their way to other shards, which have no records yet.
+    /// Returns the in-flight payments to other shards, which have no records yet.
     pub fn unrecorded(&self) -> impl Iterator<Item = &Pending> {
         let all = if self.unrecorded_len == 0 { 0 } else { self.table.len() };
         let open = (0..all).map(|position| self.table.get(position)).filter(|pending| !pending.transfer.id.is_zero());
         open.filter(|pending| !pending.is_recorded())
     }
 
-    /// Those of them that reserve on an account with these balances.
+    /// Returns the in-flight cross-shard payments of an account that has these balances.
     pub(crate) fn unrecorded_of(
         &self,
         slot: AccountSlot,
@@ -233,7 +235,7 @@ impl Pendings {
         all.filter(move |pending| [pending.debit, pending.credit].contains(&slot))
     }
 
-    /// The payment with this id on its way to another shard.
+    /// Returns the in-flight cross-shard payment with this id.
     #[inline]
     pub(crate) fn get_unrecorded(&self, id: TransferId) -> Option<&Pending> {
         if self.unrecorded_len == 0 || self.unrecorded_highest.is_below(id.get()) {
@@ -242,24 +244,24 @@ impl Pendings {
         self.get(id).filter(|pending| !pending.is_recorded())
     }
 
-    /// What an account has by the journal's records, of what it has now.
+    /// Converts an account's current balances to its balances according to the journal.
     #[inline]
     pub(crate) fn without_unrecorded(&self, slot: AccountSlot, balances: Balances) -> Balances {
         if self.unrecorded_len == 0 { balances } else { self.recorded.recorded_balances(slot, balances) }
     }
 
-    /// The open members of a chain, in its order.
+    /// Returns the open transfers of a chain, in chain order.
     pub fn of_chain(&self, chain: Timestamp) -> impl Iterator<Item = &Pending> {
         self.by_chain.range((chain, Timestamp::ZERO)..=(chain, Timestamp::MAX)).map(|(_, position)| self.table.get(*position))
     }
 
-    /// Looks ahead: the entry at an id's home in the index.
+    /// Prefetches the index entry at an id's home position.
     #[inline]
     pub(crate) fn peek(&self, hash: u32) -> u64 {
         self.index.peek(hash)
     }
 
-    /// Looks ahead: part of the one that most likely has this id, from its first byte and its last.
+    /// Prefetches the first and last bytes of the entry that most likely has this id.
     #[inline]
     pub(crate) fn peek_pending(&self, hash: u32) -> u64 {
         let Some(position) = self.index.candidate(hash) else { return 0 };
@@ -267,7 +269,7 @@ impl Pendings {
         u64::from(pending.transfer.id.is_zero()) ^ u64::from(pending.credit.get())
     }
 
-    /// All open ones, by age.
+    /// Returns all open pending transfers, oldest first.
     pub fn by_age(&self) -> Vec<&Pending> {
         let mut all: Vec<&Pending> =
             self.table.iter().filter(|pending| !pending.transfer.id.is_zero()).collect();

@@ -1,7 +1,9 @@
-//! Assertions that fail on demand, so that tests can try what comes after one, and lists that an audit must find wrong. This file, and
-//! every place that asks it, is only in builds with the feature `planted`.
+//! Fault injection: assertions that fail on demand, so that tests can check what happens after one, and
+//! corrupt lists that an audit must detect. This file and all its callers are compiled only with the
+//! `planted` feature.
 //!
-//! A transfer, or an order of a loan, fails that has the planted id; or the day-end, at the loan with this id.
+//! A transfer or loan command fails if it has an injected id. A day-end fails when it reaches the loan with
+//! that id.
 
 use crate::book::Book;
 use crate::command::Command;
@@ -10,18 +12,18 @@ use crate::quantity::TransferId;
 use crate::transfer::{Transfer, TransferFlags};
 use std::sync::{Mutex, PoisonError};
 
-/// What fails, in this process.
+/// The ids that fail in this process.
 static FAILING_IDS: Mutex<Vec<u128>> = Mutex::new(Vec::new());
 
-/// From here on what has this id fails an assertion.
+/// Makes every later operation with this id fail an assertion.
 pub fn plant(id: u128) {
     FAILING_IDS.lock().unwrap_or_else(PoisonError::into_inner).push(id);
 }
 
-/// The payments of which only the payee's shard fails, in this process.
+/// The ids of payments that fail only on the payee's shard, in this process.
 static FAILING_ARRIVAL_IDS: Mutex<Vec<u128>> = Mutex::new(Vec::new());
 
-/// From here on a payment with this id fails an assertion where it comes in from another shard.
+/// Makes a payment with this id fail an assertion when it arrives from another shard.
 pub fn plant_arrival(id: u128) {
     FAILING_ARRIVAL_IDS.lock().unwrap_or_else(PoisonError::into_inner).push(id);
 }
@@ -52,7 +54,8 @@ pub(crate) fn fail_at_loan(id: u128) {
     assert!(!is_injected(id), "a planted failure of loan {id}");
 }
 
-/// Has only these loans, by their place in the book, on a list of their borrower; each on one of its own where `apart`.
+/// Rebuilds the borrower lists with only the given loans, identified by slot. If `separately` is set, each
+/// loan gets a separate list.
 pub fn plant_lists(book: &mut Book, listed: &[u32], separately: bool) {
     let register = &book.loans.register;
     let borrower_of = |slot| {

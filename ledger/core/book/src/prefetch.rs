@@ -1,8 +1,9 @@
-//! What the storage looked up for a command before the book sees it.
+//! The records that storage looks up for a command before the book applies it.
 //!
-//! The book holds only the in-memory tail of the journal. Before a command is applied, the storage looks for the ids and pending
-//! ids that it names among the sealed segments, and hands over the records it found. So the book reads no disk,
-//! and a broken disk is a fault of the storage, never an answer of the book.
+//! The book holds only the in-memory tail of the journal. Before a command is applied, storage searches the
+//! sealed segments for the ids and pending ids that the command refers to and passes in the records found.
+//! The book therefore never reads from disk, and a disk failure is always a storage error, never a status
+//! returned by the book.
 
 use crate::account::{Account, AccountFlags};
 use crate::agreement::command::AgreementCommand;
@@ -15,25 +16,25 @@ use crate::reversal::{previous_attempt_id, takes_back};
 use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What a command names that may be sealed: what storage has to look for.
+/// The keys that a command refers to and that storage must look up, because their records may be sealed.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Named {
-    /// Transfers whose records are wanted.
+    /// Transfers whose records are needed.
     pub ids: Vec<TransferId>,
-    /// Pending transfers whose records, and the records of how they ended, are wanted unless they are open.
+    /// Pending transfers whose records and resolution records are needed, unless they are still open.
     pub pending_ids: Vec<TransferId>,
-    /// Stamps of which it must be known whether a transfer bears them.
+    /// Timestamps that must be checked for use by a transfer.
     pub stamps: Vec<Timestamp>,
 }
 
 impl Named {
-    /// What `command` names.
+    /// Returns the keys that `command` refers to.
     pub fn by(command: &Command<'_>) -> Self {
         let mut keys = Self::default();
         match command {
             Command::CreateTransfers(events) | Command::CreateTransfersWithBalances(events) => {
                 let resolving_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
-                // What decides a payment between shards names one that has no record yet.
+                // The event that resolves a cross-shard payment refers to a payment that has no record yet.
                 let resolves_cross_shard = |event: &&Transfer| {
                     event.flags.contains(TransferFlags::TO_ELSEWHERE) && event.flags.intersects(resolving_flags)
                 };
@@ -43,13 +44,15 @@ impl Named {
                 keys.pending_ids.extend(resolving.map(|event| event.pending_id));
                 events.iter().for_each(|event| keys.note_reversal(event));
                 if events.iter().any(|event| takes_back(event).is_some()) {
-                    // The legs of an exchange between the bank's own accounts go back under ids that do not tell.
+                    // The exchange legs between the bank's own accounts are reversed under ids that do not
+                    // identify the original.
                     let legs = events.iter().filter(|event| event.code.get() == EXCHANGE_CODE);
                     keys.pending_ids.extend(legs.map(|leg| TransferId::new(leg.user_data_128)));
                 }
             }
             Command::EndChains(events) => {
-                // Its further ids follow the first, one for each member: no chain is longer than a command.
+                // The other ids follow the first consecutively, one per transfer. No chain is longer than a
+                // command.
                 let offsets = 0..u128::try_from(EVENTS_MAX).unwrap_or(0);
                 for event in *events {
                     let following = offsets.clone().map(|number| event.id.get().wrapping_add(number));
@@ -76,14 +79,14 @@ impl Named {
         keys
     }
 
-    /// Adds what a transfer takes back, if it does, and the try before it.
+    /// Adds the payment that a transfer reverses, if any, and the previous attempt to reverse it.
     pub fn note_reversal(&mut self, transfer: &Transfer) {
         let Some(payment) = takes_back(transfer) else { return };
         self.note_taken_back(payment);
         self.pending_ids.extend(previous_attempt_id(transfer));
     }
 
-    /// Adds a payment that the command takes back, wherever its payer is.
+    /// Adds a payment that the command reverses, whichever shard its payer is on.
     pub fn note_taken_back(&mut self, payment: TransferId) {
         self.ids.push(step_id(payment, Step::Leg));
         self.pending_ids.push(payment);
@@ -96,8 +99,8 @@ impl Named {
     }
 }
 
-/// Records from sealed segments. Complete for the command that it was made for: what is neither here nor in the
-/// in-memory tail of the journal does not exist.
+/// Records from sealed segments, complete for the command that they were fetched for: a record that is
+/// neither here nor in the in-memory tail of the journal does not exist.
 #[derive(Clone, Default, Debug)]
 pub struct Prefetch {
     transfers: BTreeMap<TransferId, Transfer>,
@@ -106,7 +109,7 @@ pub struct Prefetch {
 }
 
 impl Prefetch {
-    /// Nothing was found, or nothing is sealed yet.
+    /// Returns an empty prefetch, for when nothing was found or nothing is sealed yet.
     pub fn nothing() -> Self {
         Self::default()
     }
@@ -121,7 +124,7 @@ impl Prefetch {
         self.resolutions.insert(record.pending_id, record);
     }
 
-    /// Notes that a sealed transfer bears exactly this stamp (asked for by imported accounts only).
+    /// Records that a sealed transfer has exactly this timestamp. Only imported accounts need this.
     pub fn add_stamp(&mut self, timestamp: Timestamp) {
         self.timestamps.insert(timestamp);
     }

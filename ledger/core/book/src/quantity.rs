@@ -1,7 +1,7 @@
-//! The quantities of the book, each a type of its own, so that no account id is ever added to an amount.
+//! Newtypes for the book's quantities, so that an account id can never be added to an amount.
 //!
-//! All are plain little-endian integers in memory and on disk. They check nothing by themselves: whether an
-//! id may be zero is a rule of a command (`id_must_not_be_zero`), and rules answer with a status.
+//! All are plain little-endian integers in memory and on disk. They do no validation: whether an id may be
+//! zero is a command's rule (`id_must_not_be_zero`), and a violated rule is reported as a status.
 
 use core::fmt;
 use core::num::ParseIntError;
@@ -21,22 +21,22 @@ macro_rules! quantity {
         impl $name {
             /// The smallest value; in filters and optional fields it means "absent".
             pub const ZERO: Self = Self(0);
-            /// The largest value; reserved in ids, "as much as there is" in amounts.
+            /// The largest value. It is reserved in ids and means "as much as is available" in amounts.
             pub const MAX: Self = Self(<$inner>::MAX);
 
-            /// Wraps the integer as it is.
+            /// Wraps the integer without validation.
             pub const fn new(value: $inner) -> Self {
                 Self(value)
             }
-            /// The integer.
+            /// Returns the integer.
             pub const fn get(self) -> $inner {
                 self.0
             }
-            /// Whether this is [`Self::ZERO`].
+            /// Returns whether this is [`Self::ZERO`].
             pub const fn is_zero(self) -> bool {
                 self.0 == 0
             }
-            /// Whether this is [`Self::MAX`].
+            /// Returns whether this is [`Self::MAX`].
             pub const fn is_max(self) -> bool {
                 self.0 == <$inner>::MAX
             }
@@ -69,7 +69,7 @@ macro_rules! quantity {
         impl FromStr for $name {
             type Err = ParseIntError;
 
-            /// Decimal digits, hexadecimal ones behind `0x`, or a UUID.
+            /// Parses decimal digits, hexadecimal digits after `0x`, or a UUID.
             fn from_str(text: &str) -> Result<Self, ParseIntError> {
                 if let Some(digits) = text.strip_prefix("0x") {
                     return <$inner>::from_str_radix(digits, 16).map(Self);
@@ -85,15 +85,16 @@ macro_rules! quantity {
 }
 
 quantity! {
-    /// Names an account. The upper 64 bits are its customer (the whole id, where they are zero).
+    /// An account id. The upper 64 bits identify the customer; if they are zero, the entire id does.
     AccountId(u128)
 }
 quantity! {
-    /// Names a transfer, chosen by the client; the key of idempotency.
+    /// A transfer id, chosen by the client. It is the idempotency key.
     TransferId(u128)
 }
 quantity! {
-    /// Money in minor units (fen, cents) of its ledger's currency. Never negative: direction is debit or credit.
+    /// An amount in minor units (fen, cents) of its ledger's currency. Never negative: the direction is debit
+    /// or credit.
     Amount(u128)
 }
 quantity! {
@@ -105,39 +106,41 @@ quantity! {
     Code(u16)
 }
 quantity! {
-    /// Nanoseconds since 1970-01-01T00:00Z, given by the leader to every event, strictly rising.
+    /// Nanoseconds since 1970-01-01T00:00Z. The leader assigns one to every event, in strictly increasing
+    /// order.
     Timestamp(u64)
 }
 quantity! {
-    /// Days since 1970-01-01: the bank's day, rolled by day-end, not by a clock.
+    /// The business date, in days since 1970-01-01. It is advanced by day-end, not by a clock.
     BusinessDate(i32)
 }
 quantity! {
-    /// How long a pending transfer holds money, in seconds; zero means for ever.
+    /// How long a pending transfer reserves funds, in seconds. Zero means no expiry.
     TimeoutSeconds(u32)
 }
 quantity! {
-    /// Where an account lives in its table: dense, in order of creation, never reused.
+    /// The index of an account in its table: dense, in creation order, never reused.
     AccountSlot(u32)
 }
 quantity! {
-    /// The position of a record in the journal, counted from zero over the ledger's life.
+    /// The position of a record in the journal, counted from zero over the ledger's lifetime.
     RecordNumber(u64)
 }
 
-/// The largest stamp: the top bit is kept free, as in the protocol whose statuses Fen shares.
+/// The largest timestamp. The top bit is reserved, as in the protocol whose statuses Fen shares.
 pub const TIMESTAMP_MAX: Timestamp = Timestamp::new((1 << 63) - 1);
 
 /// Nanoseconds in a second.
 pub const NANOSECONDS_PER_SECOND: u64 = 1_000_000_000;
 
 impl Timestamp {
-    /// Whether a client may send this as an event's own time: above zero and at most [`STAMP_MAX`].
+    /// Returns whether a client may send this as an event's timestamp: above zero and at most
+    /// [`TIMESTAMP_MAX`].
     pub const fn is_in_range(self) -> bool {
         self.get() > 0 && self.get() <= TIMESTAMP_MAX.get()
     }
 
-    /// This stamp plus a timeout, or `None` beyond [`STAMP_MAX`].
+    /// Returns this timestamp plus a timeout, or `None` if the result exceeds [`TIMESTAMP_MAX`].
     pub fn checked_after(self, timeout: TimeoutSeconds) -> Option<Timestamp> {
         let nanoseconds = u64::from(timeout.get()).checked_mul(NANOSECONDS_PER_SECOND)?;
         let timestamp = Timestamp::new(self.get().checked_add(nanoseconds)?);
@@ -146,7 +149,7 @@ impl Timestamp {
 }
 
 impl Amount {
-    /// The sum, or `None` where it does not fit 128 bits.
+    /// Returns the sum, or `None` if it overflows 128 bits.
     pub const fn checked_add(self, other: Amount) -> Option<Amount> {
         match self.get().checked_add(other.get()) {
             Some(sum) => Some(Amount::new(sum)),
@@ -154,13 +157,13 @@ impl Amount {
         }
     }
 
-    /// The sum, or the largest amount where it does not fit 128 bits.
+    /// Returns the sum, or the largest amount if it overflows 128 bits.
     #[must_use]
     pub const fn saturating_add(self, other: Amount) -> Amount {
         Amount::new(self.get().saturating_add(other.get()))
     }
 
-    /// The difference, or `None` where it would be negative.
+    /// Returns the difference, or `None` if it would be negative.
     pub const fn checked_sub(self, other: Amount) -> Option<Amount> {
         match self.get().checked_sub(other.get()) {
             Some(difference) => Some(Amount::new(difference)),
@@ -168,7 +171,7 @@ impl Amount {
         }
     }
 
-    /// The difference, or zero where it would be negative.
+    /// Returns the difference, or zero if it would be negative.
     #[must_use]
     pub const fn saturating_sub(self, other: Amount) -> Amount {
         Amount::new(self.get().saturating_sub(other.get()))

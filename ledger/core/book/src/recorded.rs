@@ -1,17 +1,19 @@
-//! What reservations come to on each account that have a record in the journal.
+//! Per-account totals of the reservations that have a record in the journal.
 //!
-//! An account's pending balances also count payments on their way to other shards, which get their records once the payees' shards have
-//! decided. History does not know these: an opening balance, and whatever is held against records, has [what is here](RecordedSums::known)
-//! instead. It is the recorded ones that are added up, since they are few and stay, while payments come and go by the thousand.
+//! An account's pending balances also include payments in flight to other shards, which get their records
+//! only once the payee's shard has decided. History does not contain these, so an opening balance, and
+//! anything else that is reconciled against records, uses [these totals](RecordedSums::recorded_balances)
+//! instead. The recorded reservations are the ones summed because they are few and long-lived, while
+//! in-flight payments start and finish by the thousand.
 //!
-//! **Invariants.** There is a sum for an account if and only if something is reserved there with a record.
+//! **Invariants.** An account has a total if and only if it has a reservation with a record.
 
 use crate::account::Balances;
 use crate::movement::AccountSide;
 use crate::quantity::{AccountSlot, Amount};
 use crate::slots::{SlotIndex, hash_of};
 
-/// One account's share.
+/// The totals of one account.
 #[derive(Clone, Copy, Default)]
 struct AccountSum {
     account: AccountSlot,
@@ -20,7 +22,7 @@ struct AccountSum {
     credits: Amount,
 }
 
-/// See the module.
+/// The totals of recorded reservations by account. See the module documentation.
 #[derive(Default)]
 pub(crate) struct RecordedSums {
     index: SlotIndex,
@@ -55,7 +57,7 @@ impl RecordedSums {
         self.index.find(hash(account), |position| self.sums[index_of(position)].account == account)
     }
 
-    /// So much more is reserved.
+    /// Adds a reservation.
     pub(crate) fn add(&mut self, account: AccountSlot, side: AccountSide, amount: Amount) {
         let position = self.find(account).unwrap_or_else(|| self.insert_account(account));
         let sum = &mut self.sums[index_of(position)];
@@ -74,7 +76,7 @@ impl RecordedSums {
         position
     }
 
-    /// A reservation has come to its end, and has let go of so much.
+    /// Removes a reservation that has ended and released `amount`.
     pub(crate) fn release(&mut self, account: AccountSlot, side: AccountSide, amount: Amount) {
         let position = self.find(account).expect("what is let go was reserved");
         let sum = &mut self.sums[index_of(position)];
@@ -86,7 +88,7 @@ impl RecordedSums {
         }
     }
 
-    /// What an account has by its records alone, of what it has now.
+    /// Returns the account's current balances with only the recorded reservations as pending amounts.
     pub(crate) fn recorded_balances(&self, account: AccountSlot, balances: Balances) -> Balances {
         let sum = self.find(account).map(|position| self.sums[index_of(position)]).unwrap_or_default();
         Balances { debits_pending: sum.debits, credits_pending: sum.credits, ..balances }

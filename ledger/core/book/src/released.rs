@@ -1,4 +1,4 @@
-//! Calls of earlier releases under their names, for programs that use them.
+//! Aliases that keep the method names of earlier releases for the programs that use them.
 
 use crate::account::Balances;
 use crate::book::Book;

@@ -1,30 +1,33 @@
-//! Indexes of ids, made anew at a restart: of tens of millions, while the disk is waited for.
+//! Rebuilds id indexes on restart. Tens of millions of ids are indexed while the restore waits for the disk.
 
 use crate::slots::{SlotIndex, hash_of};
 use std::panic::resume_unwind;
 use std::thread::{self, JoinHandle};
 
-/// How many parts a table is filled in, by the first eight bits of its hashes. Of ten million entries, each takes half a mebibyte.
+/// The number of partitions in which a table is filled, by the top eight bits of the hash. With ten million
+/// entries, each takes half a mebibyte.
 const PARTITIONS: usize = 256;
 
-/// Room is made for so many at first, at most.
+/// The maximum initial capacity.
 const INITIAL_CAPACITY_MAX: usize = 1 << 27;
 
-/// Hashes with their slots, put together by the part of a table where they belong; those of one hash stay in order.
+/// Hashes with their slots, grouped by the table partition that they belong to. Entries with the same hash
+/// keep their order.
 ///
-/// A restart enters tens of millions. Each part is filled while it is in cache, which takes a fifth of the time.
+/// A restart inserts tens of millions of entries. Filling one partition at a time, while it is in cache,
+/// takes a fifth of the time.
 pub(crate) struct HashedSlots {
-    /// All parts in one piece of memory, of which the system gives only what is used.
+    /// All partitions in one allocation. The operating system commits only the pages that are used.
     entries: Vec<(u32, u32)>,
-    /// How many a part has room for.
+    /// The capacity of each partition.
     partition_capacity: usize,
     lens: Vec<usize>,
-    /// What had no room: hashes spread well, so there is little.
+    /// Entries that did not fit their partition. There are few, because hashes are evenly distributed.
     overflow: Vec<(u32, u32)>,
 }
 
 impl HashedSlots {
-    /// With room for about `count`.
+    /// Creates a buffer with capacity for about `count` entries.
     pub(crate) fn with_capacity(count: usize) -> Self {
         let count = count.min(INITIAL_CAPACITY_MAX);
         let partition_capacity = (count / PARTITIONS).saturating_add(count / PARTITIONS / 16).saturating_add(64);
@@ -49,7 +52,7 @@ impl HashedSlots {
         partitions.flat_map(|(partition, len)| &partition[..*len]).chain(&self.overflow).copied()
     }
 
-    /// The index of all, `count` of them.
+    /// Builds the index of all `count` entries.
     fn into_index(self, count: usize) -> SlotIndex {
         let mut index = SlotIndex::with_capacity(count);
         for (hash, slot) in self.entries() {
@@ -59,10 +62,11 @@ impl HashedSlots {
     }
 }
 
-/// From so many ids on, an index is filled by a thread of its own.
+/// The minimum number of ids for which an index is built on its own thread.
 const THREADED_IDS_MIN: usize = 1 << 18;
 
-/// The index of a table that is being restored: filled beside the pages that come behind the table's.
+/// The index of a table that is being restored. It is built concurrently with restoring the pages that follow
+/// the table.
 #[derive(Default)]
 pub(crate) struct RestoredIndex {
     hashed: Option<HashedSlots>,
@@ -72,13 +76,13 @@ pub(crate) struct RestoredIndex {
 }
 
 impl RestoredIndex {
-    /// Of so many ids.
+    /// Creates an index for `count` ids.
     pub(crate) fn of(count: u64) -> Self {
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         Self { hashed: Some(HashedSlots::with_capacity(count)), count, ..Self::default() }
     }
 
-    /// Takes in the ids of a page, behind whose last one others may stand that do not count.
+    /// Adds the ids of a page. Entries after the table's last id are ignored.
     pub(crate) fn add_page(&mut self, ids: impl Iterator<Item = u128>) {
         let Some(hashed) = &mut self.hashed else { return };
         let remaining = self.count.saturating_sub(self.added);
@@ -93,7 +97,7 @@ impl RestoredIndex {
         }
     }
 
-    /// The index, once all pages were there.
+    /// Returns the index once all pages have been added.
     pub(crate) fn finish(self) -> SlotIndex {
         match (self.builder, self.hashed) {
             (Some(builder), _) => builder.join().unwrap_or_else(|panic| resume_unwind(panic)),
@@ -109,7 +113,7 @@ mod tests {
     fn assert_all_found(count: u32) {
         let ids: Vec<u128> = (0..u128::from(count)).map(|n| n.wrapping_mul(0x1_0000_0001)).collect();
         let mut index = RestoredIndex::of(u64::from(count));
-        // The last page has room for more.
+        // The last page is only partly filled.
         let pages = ids.iter().copied().chain([0; 77]).collect::<Vec<_>>();
         pages.chunks(1_000).for_each(|page| index.add_page(page.iter().copied()));
         let index = index.finish();

@@ -1,57 +1,62 @@
-//! Taking a payment back: a payment the other way round, whose id follows from that of the first.
+//! Payment reversals. A reversal is a payment in the opposite direction, with an id derived from that of the
+//! original.
 //!
-//! So there is one for each payment, however often and by whomever it is asked for, and the book knows it when it comes. It is the
-//! bank's act: no rule, limit, hold or state of a customer keeps it back, and what it takes back was never spent.
+//! Each payment therefore has one reversal, regardless of who requests it and how often, and the book
+//! recognises a reversal by its id. A reversal is the bank's own operation: no spending rule, limit, hold or
+//! customer state blocks it, and the reversed amount no longer counts as spent.
 //!
-//! An id that was refused, as the money was not there, is used up; then there is a next one, which counts once that is so.
+//! An id that was rejected for insufficient funds is used up. The next id in the sequence then becomes valid.
 //!
-//! **Limits.** It names the payment in `user_data_128` and takes back all of it; what takes back a part is a payment of its own, and
-//! so is what takes back a reversal. Only money that is there can go back.
+//! **Limits.** A reversal references the payment in `user_data_128` and reverses it in full. A partial refund
+//! is an ordinary payment, and so is the reversal of a reversal. Only available funds can be returned.
 
 use crate::clearing::{Step, is_clearing, step_id};
 use crate::quantity::TransferId;
 use crate::transfer::Transfer;
 use uuid::Uuid;
 
-/// The id of the payment that takes another one back.
+/// Returns the id of the reversal of a payment.
 pub fn reversal_id(payment: TransferId) -> TransferId {
     further_reversal_id(payment, 0)
 }
 
-/// The same after so many that were refused; a transfer names that number in `user_data_64`.
+/// Returns the reversal id to use after the given number of rejected attempts. The transfer carries that
+/// number in `user_data_64`.
 pub fn further_reversal_id(payment: TransferId, rejected: u64) -> TransferId {
     let name = if rejected == 0 { "reversal".to_owned() } else { format!("reversal {rejected}") };
     TransferId::new(Uuid::new_v5(&Uuid::from_u128(payment.get()), name.as_bytes()).as_u128())
 }
 
-/// After so many tries that were refused, a payment is not taken back any more.
+/// The number of rejected attempts after which a payment can no longer be reversed.
 pub const TRIES_MAX: u64 = 100;
 
-/// Whether an id is a UUID of version 5: few others are hashed to find out what they take back.
+/// Returns whether an id is a version 5 UUID. This filter avoids hashing most ids that are not reversals.
 fn may_be_reversal_id(id: TransferId) -> bool {
     id.get() >> 76 & 0xf == 5 && id.get() >> 62 & 3 == 2
 }
 
-/// The payment that a transfer takes back, by its id.
+/// Returns the payment that a transfer reverses, as determined by its id.
 pub fn takes_back(transfer: &Transfer) -> Option<TransferId> {
     let payment = TransferId::new(transfer.user_data_128);
     let is_candidate = may_be_reversal_id(transfer.id) && !payment.is_zero();
     (is_candidate && further_reversal_id(payment, transfer.user_data_64) == transfer.id).then_some(payment)
 }
 
-/// How many tries to take a payment back were refused before the one with this id; `None` where it is no such try.
+/// Returns the number of rejected attempts to reverse `payment` before the attempt with this id, or `None` if
+/// the id is not such an attempt.
 pub(crate) fn attempts_before(id: TransferId, payment: TransferId) -> Option<u64> {
     let mut attempts = 0..if may_be_reversal_id(id) { TRIES_MAX } else { 0 };
     attempts.find(|rejected| further_reversal_id(payment, *rejected) == id)
 }
 
-/// The id that has to be used up before a transfer takes a payment back.
+/// Returns the id of the previous attempt, which must be used up before this transfer can reverse the
+/// payment.
 pub(crate) fn previous_attempt_id(transfer: &Transfer) -> Option<TransferId> {
     let rejected = transfer.user_data_64.checked_sub(1)?;
     Some(further_reversal_id(TransferId::new(transfer.user_data_128), rejected))
 }
 
-/// The payment that a record takes back, or the transfer of which it is the leg.
+/// Returns the payment that a record reverses, either directly or as a leg of the reversing transfer.
 pub fn returned_payment(record: &Transfer) -> Option<TransferId> {
     takes_back(record).or_else(|| {
         let payment = TransferId::new(record.user_data_128);
@@ -62,7 +67,7 @@ pub fn returned_payment(record: &Transfer) -> Option<TransferId> {
     })
 }
 
-/// Whether a record takes a payment back, or is the leg of what does.
+/// Returns whether a record is a reversal or a leg of one.
 pub(crate) fn is_reversal(record: &Transfer) -> bool {
     returned_payment(record).is_some()
 }
@@ -74,7 +79,7 @@ mod tests {
     #[test]
     fn reversal_is_recognised_by_its_id() {
         let paid = TransferId::new(7);
-        // uuid5(UUID(int=7), "reversal"), reckoned by Python's standard library.
+        // `uuid5(UUID(int=7), "reversal")`, calculated with Python's standard library.
         let id = TransferId::new(FIRST_ID);
         let reversal = Transfer { id, user_data_128: 7, ..Transfer::default() };
         assert_eq!((reversal_id(paid), takes_back(&reversal)), (id, Some(paid)));

@@ -1,12 +1,15 @@
-//! A book of which another shard has a copy: from the shard split on, each serves its own customers.
+//! Splits a book of which another shard has a copy. After the shard split, each copy serves only its own
+//! customers.
 //!
-//! What is the other's stays as it was: its accounts are not found, its reservations do not lapse, its loans are in no calendar, no limit
-//! and no sum of what is earned. So the book holds together as it always did, and reports leave the others out.
+//! The other shard's data is frozen: its accounts are not found, its reservations do not expire, and its
+//! loans are excluded from the calendar, limits and accrual totals. The book thus stays internally
+//! consistent, and reports omit the other shard's customers.
 //!
-//! **Invariants.** A product's interest that is earned and not billed is, on both shards together, what it was on one: what
-//! the moving loans have earned by the business date, rounded once, goes with them. So it is with deposits.
+//! **Invariants.** A product's accrued but unbilled interest on both shards together equals the amount before
+//! the split. The interest that the moving loans have accrued by the business date is rounded once and moves
+//! with them. The same holds for deposits.
 //!
-//! Deliberately absent: which shard is which; see the cluster's `slot_ownership`.
+//! Shard identity is deliberately not handled here. See the cluster's `slot_ownership`.
 
 use crate::book::Book;
 use crate::home::{Side, Slots};
@@ -18,14 +21,14 @@ use fen_deposits::{Accrued, Accruing};
 use std::collections::BTreeMap;
 
 impl Book {
-    /// Shows the accounts of these slots only, and lets only the reservations lapse that the others decide on. Both
-    /// follow from the shard's state, and are told again after a restart.
+    /// Exposes only the accounts in the first set of slots, and expires only the reservations decided by the
+    /// second set. Both sets are derived from the shard's state and are set again after a restart.
     pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
         self.accounts.served = Some(Box::new(*visible));
         self.pendings.set_owned_slots(deciding);
     }
 
-    /// Splits the loans of customers who move from all others: looks at each once.
+    /// Separates the loans of the moving customers from all others, in a single pass.
     pub fn split_loans(&mut self, moving: &Slots, side: Side) {
         self.decisions.split(moving, side);
         let Self { loans, accounts, .. } = self;
@@ -74,7 +77,8 @@ impl Book {
         self.receivables.split_discounts(|debtor| moving.holds(debtor), is_parent, today.number());
     }
 
-    /// Parts the deposits of customers who move from all others: what the moving ones have earned goes with them.
+    /// Separates the deposits of the moving customers from all others. Their accrued interest moves with
+    /// them.
     pub(crate) fn split_deposits(&mut self, moving: &Slots, side: Side) {
         let today = self.loans.today();
         let mut moved: BTreeMap<u32, Accrued> = BTreeMap::new();

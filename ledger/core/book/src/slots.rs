@@ -1,14 +1,14 @@
-//! From a 128-bit id to the slot of its record: open addressing over 64-bit entries.
+//! Maps a 128-bit id to the slot of its record, using open addressing over 64-bit entries.
 //!
-//! An entry holds 32 bits of the id's hash and the slot plus one (zero is empty); the id itself is compared in
-//! the record, where it stands anyway. Eight bytes an entry instead of twenty keep the table in cache: memory
-//! traffic decides how fast transfers are posted. The place of an entry is the top bits of the same 32, so a
-//! table doubles in one sequential pass without looking at a record.
+//! An entry holds 32 bits of the id's hash and the slot plus one (zero means empty). The id itself is
+//! compared in the record, which stores it anyway. Eight bytes per entry instead of twenty keep the table in
+//! cache, and memory traffic determines how fast transfers are posted. An entry's home bucket is the top bits
+//! of the same 32-bit hash, so a table doubles in one sequential pass without reading any record.
 //!
-//! **Invariants.** At most three quarters full. The hash is fixed for ever: no replica may differ. Removal
-//! closes the gap, so there are no tombstones.
+//! **Invariants.** The table is at most three quarters full. The hash function never changes, because all
+//! replicas must agree. Removal shifts entries back to close the gap, so there are no tombstones.
 
-/// The hash of an id: two rounds of 64 x 64 -> 128 bit multiplication, folded.
+/// Hashes an id with two rounds of folded 64 x 64 -> 128 bit multiplication.
 #[inline]
 pub fn hash_of(id: u128) -> u32 {
     let low = u64::try_from(id & u128::from(u64::MAX)).unwrap_or(0);
@@ -26,7 +26,7 @@ fn fold(a: u64, b: u64) -> u64 {
     low ^ high
 }
 
-/// The table.
+/// A hash table from ids to slots.
 pub struct SlotIndex {
     entries: Vec<u64>,
     bits: u32,
@@ -42,25 +42,25 @@ impl Default for SlotIndex {
 }
 
 impl SlotIndex {
-    /// A table that holds `count` entries without growing.
+    /// Creates a table that holds `count` entries without growing.
     pub fn with_capacity(count: usize) -> Self {
         let buckets_min = count.saturating_add(count / 3).saturating_add(16);
         let bits = buckets_min.next_power_of_two().trailing_zeros().clamp(4, 32);
         Self { entries: vec![0; 1usize << bits], bits, len: 0 }
     }
 
-    /// Forgets all ids, and keeps the memory.
+    /// Removes all entries and keeps the allocation.
     pub fn clear(&mut self) {
         self.entries.fill(0);
         self.len = 0;
     }
 
-    /// How many ids it knows.
+    /// Returns the number of entries.
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether it knows none.
+    /// Returns whether the table has no entries.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
@@ -75,19 +75,19 @@ impl SlotIndex {
         self.entries.len().wrapping_sub(1)
     }
 
-    /// The entry at a hash's home, so that its cache line is there when it is searched.
+    /// Reads the entry in a hash's home bucket, to prefetch its cache line for a lookup.
     #[inline]
     pub fn peek(&self, hash: u32) -> u64 {
         self.entries[self.home(hash)]
     }
 
-    /// The first slot with this hash, its id not compared.
+    /// Returns the first slot with this hash, without comparing ids.
     #[inline]
     pub fn candidate(&self, hash: u32) -> Option<u32> {
         self.find(hash, |_| true)
     }
 
-    /// The slot whose hash is `hash` and for which `is_it` holds.
+    /// Returns the slot whose hash is `hash` and that satisfies the predicate.
     #[inline]
     pub fn find(&self, hash: u32, mut is_match: impl FnMut(u32) -> bool) -> Option<u32> {
         let mask = self.mask();
@@ -107,7 +107,7 @@ impl SlotIndex {
         }
     }
 
-    /// Adds a slot that is not there yet.
+    /// Inserts a slot, which must not be present yet.
     #[inline]
     pub fn insert(&mut self, hash: u32, slot: u32) {
         if self.len.saturating_mul(4) >= self.entries.len().saturating_mul(3) {
@@ -140,7 +140,7 @@ impl SlotIndex {
         }
     }
 
-    /// Removes a slot that is there.
+    /// Removes a slot, which must be present.
     pub fn remove(&mut self, hash: u32, slot: u32) {
         let mask = self.mask();
         let target = entry_of(hash, slot);
@@ -184,14 +184,14 @@ fn hash_in(entry: u64) -> u32 {
 mod tests {
     use super::*;
 
-    /// Reckoned by another program: no replica may differ.
+    /// The expected values come from an independent program. All replicas must agree on them.
     #[test]
     fn hash_values_are_stable() {
         let hashes = [0, 1, 7 << 64 | 1, u128::MAX].map(hash_of);
         assert_eq!(hashes, [0x5bd3_5cdb, 0x922a_b738, 0xd49a_11fc, 0xcbc0_1e2e]);
     }
 
-    /// Ids that share a home collide, are found, and are removed in any order without losing each other.
+    /// Ids that collide in a bucket are all found, and can be removed in any order without losing the others.
     #[test]
     fn entries_survive_the_removal_of_their_neighbours() {
         let ids: Vec<u128> = (0..5_000u128).map(|n| n.wrapping_mul(0x1_0000_0001)).collect();

@@ -1,8 +1,9 @@
-//! The book as a checkpoint holds it: pages of its tables and a header, taken at one moment while commands go on.
+//! The checkpoint form of a book: the pages of its tables and a header, captured at one point in time while
+//! commands continue.
 //!
-//! [`Book::freeze`] fixes the moment; [`Book::take_frozen`] hands out the pages that changed since the last
-//! checkpoint, a few at a time; [`Restore`] builds the same book from all pages. What is not in a page is made
-//! anew: every index follows from the records.
+//! [`Book::freeze`] fixes the point in time. [`Book::take_frozen`] returns the pages that changed since the
+//! last checkpoint, a few at a time. [`Restore`] rebuilds the same book from all pages. Indexes are not
+//! stored: they are rebuilt from the records.
 
 pub use crate::tables::{Table, TablePage};
 
@@ -29,59 +30,60 @@ use core::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
-/// The version of what tables and header hold. It rises with every change that an earlier release would read wrongly.
+/// The format version of the tables and header. It is incremented for every change that an earlier release
+/// would misread.
 pub const SNAPSHOT_VERSION: u32 = 3;
 #[doc(hidden)]
 pub use SNAPSHOT_VERSION as IMAGE_VERSION;
 
-/// Counts and clocks of a frozen book.
+/// The counts and clocks of a frozen book.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct Header {
     /// [`Book::clock`].
     pub clock: Timestamp,
-    /// The stamp of the newest transfer.
+    /// The timestamp of the newest transfer.
     pub last_transfer_stamp: Timestamp,
-    /// How many accounts.
+    /// The number of accounts.
     pub accounts: u64,
-    /// How many limits.
+    /// The number of limits.
     pub limits: u64,
-    /// How many slots for pending transfers, free ones included.
+    /// The number of slots for pending transfers, including free ones.
     pub pendings: u64,
-    /// How many records in the open chunk.
+    /// The number of records in the open chunk.
     pub records: u64,
-    /// How many opening balances the open chunk has.
+    /// The number of opening balances in the open chunk.
     pub touches: u64,
-    /// How many part posts in the open chunk.
+    /// The number of partial posts in the open chunk.
     pub part_posts: u64,
-    /// How many bytes of products and dates.
+    /// The size of the products and dates in bytes.
     pub loan_bytes: u64,
-    /// How many loans.
+    /// The number of loans.
     pub loans: u64,
-    /// How many loan orders.
+    /// The number of loan commands.
     pub loan_events: u64,
-    /// How many lines of loan orders.
+    /// The number of blob lines of loan commands.
     pub loan_order_lines: u64,
-    /// How many lines of loans' own terms.
+    /// The number of blob lines of loan-specific terms.
     pub loan_terms_lines: u64,
-    /// The open chunk's number: all chunks before it must be sealed when the checkpoint is valid.
+    /// The number of the open chunk. All earlier chunks must be sealed for the checkpoint to be valid.
     pub chunk: u32,
-    /// [`SNAPSHOT_VERSION`] of the release that wrote it.
+    /// The [`SNAPSHOT_VERSION`] of the release that wrote the checkpoint.
     pub version: u32,
 }
 
 impl Default for Header {
-    /// Of a book in which nothing is.
+    /// Returns the header of an empty book.
     fn default() -> Self {
         Self { version: SNAPSHOT_VERSION, ..Self::new_zeroed() }
     }
 }
 
-/// The moment of a checkpoint.
+/// The state captured when a checkpoint starts.
 pub struct Frozen {
-    /// Goes into the checkpoint as bytes.
+    /// The header, which is stored in the checkpoint as bytes.
     pub header: Header,
-    /// Pages of the open chunk, copied at once: there are at most 17 MiB of them.
+    /// The pages of the open chunk. They are copied immediately and total at most 17 MiB.
     pub pages: Vec<TablePage>,
 }
 
@@ -97,7 +99,7 @@ fn pages_of<T: Record>(table: Table, records: &[T]) -> impl Iterator<Item = Tabl
     })
 }
 
-/// Bytes cut into pages, the last filled up with zeros.
+/// Splits bytes into pages and pads the last one with zeros.
 fn byte_pages(table: Table, bytes: &[u8]) -> impl Iterator<Item = TablePage> + '_ {
     bytes.chunks(PAGE_BYTES).zip(0u32..).map(move |(part, page)| {
         let mut bytes = vec![0; PAGE_BYTES];
@@ -107,8 +109,8 @@ fn byte_pages(table: Table, bytes: &[u8]) -> impl Iterator<Item = TablePage> + '
 }
 
 impl Book {
-    /// Fixes the moment of a checkpoint. The pages that changed since the last one come from
-    /// [`Book::take_frozen`].
+    /// Fixes the point in time of a checkpoint. [`Book::take_frozen`] then returns the pages that changed
+    /// since the previous one.
     pub fn freeze(&mut self) -> Frozen {
         self.accounts.table.freeze();
         self.accounts.limits.freeze();
@@ -153,7 +155,7 @@ impl Book {
         Frozen { header, pages }
     }
 
-    /// About `pages_max` pages of the last freeze; none at the end.
+    /// Returns about `pages_max` pages of the last freeze, or none once all have been taken.
     pub fn take_frozen(&mut self, pages_max: usize) -> Vec<TablePage> {
         let mut pages = Vec::new();
         let to_page = |table| {
@@ -171,7 +173,7 @@ impl Book {
         pages
     }
 
-    /// Whether pages of the last freeze are still to be taken.
+    /// Returns whether any pages from the last freeze remain to be taken.
     pub fn has_frozen(&self) -> bool {
         self.accounts.table.has_frozen()
             || self.accounts.limits.has_frozen()
@@ -183,7 +185,7 @@ impl Book {
     }
 }
 
-/// Builds a book from a checkpoint, page by page, in order of table and page.
+/// Builds a book from a checkpoint, one page at a time, in order of table and page.
 #[derive(Default)]
 pub struct Restore {
     header: Header,
@@ -211,10 +213,10 @@ pub struct Restore {
 }
 
 impl Restore {
-    /// Begins with the header.
+    /// Starts a restore from the header.
     ///
     /// # Errors
-    /// In words, where the book was written by another release in another form.
+    /// Returns an error message if another release wrote the book in a different format.
     pub fn of(header: &Header) -> Result<Self, String> {
         let age = match header.version.cmp(&SNAPSHOT_VERSION) {
             Ordering::Less => "older",
@@ -248,10 +250,10 @@ impl Restore {
         self.account_ids.add_page(self.accounts.last_restored_page().map(|(_, account)| account.id.get()));
     }
 
-    /// Takes one page.
+    /// Adds one page.
     ///
     /// # Errors
-    /// In words, where the page cannot be part of a book: an unknown table, a page out of order, a wrong size.
+    /// Returns an error message if the page has an unknown table, is out of order or has the wrong size.
     pub fn page(&mut self, table: u16, page: u32, bytes: &[u8]) -> Result<(), String> {
         if bytes.len() != PAGE_BYTES {
             return Err(format!("page {page} of table {table} has {} bytes, not {PAGE_BYTES}", bytes.len()));
@@ -298,10 +300,10 @@ impl Restore {
         Ok(())
     }
 
-    /// Puts the book together.
+    /// Assembles the book.
     ///
     /// # Errors
-    /// In words, where header and pages do not fit each other.
+    /// Returns an error message if the header and the pages are inconsistent.
     pub fn finish(mut self) -> Result<Book, String> {
         fn finish_table<T: Record, const N: usize>(
             name: &str,

@@ -1,12 +1,13 @@
-//! What a transfer changes of what an account has spent under its rule, and its customer under his limits.
+//! The effect of a transfer on the spending counted against an account's rule and its customer's limits.
 //!
-//! **Invariants.** What was not counted is not given back: a reservation from before the rule or the record, what the bank itself
-//! posts, what is due of a claim. A payment that is taken back was never spent.
+//! **Invariants.** An amount that was not counted is never credited back: a reservation that predates the
+//! rule or the record, the bank's own postings, or an amount due on a claim. A reversed payment does not
+//! count as spent.
 
 use crate::quantity::{AccountId, AccountSlot, LedgerCode, Timestamp};
 use fen_terms::Day;
 
-/// See the module.
+/// A change in counted spending. See the module documentation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SpendingChange {
     pub(crate) account: AccountId,
@@ -15,13 +16,13 @@ pub(crate) struct SpendingChange {
     /// Whether the money goes to another customer.
     pub(crate) is_to_others: bool,
     pub(crate) today: Day,
-    /// So much is paid or reserved, as one payment more.
+    /// The amount paid or reserved, which counts as one more payment.
     pub(crate) paid: Option<u128>,
-    /// So much comes back.
+    /// The amount returned.
     pub(crate) returned: u128,
-    /// Whether nothing is left of the payment of which it comes back.
+    /// Whether the return leaves nothing of the original payment.
     pub(crate) is_fully_returned: bool,
-    /// When that was counted; zero is never.
+    /// The time at which the original payment was counted, or zero if it never was.
     pub(crate) counted_at: Timestamp,
     pub(crate) counted_on: Day,
 }

@@ -1,294 +1,300 @@
-//! The coded answers, one list per command, in the order in which the rules are checked: the first that applies
-//! is the answer. The numbers are for ever; they step by ten so that a later rule can stand in its place.
+//! Status codes, one list per command, in the order the rules are checked: the first that applies is
+//! returned. The numbers must never change. They increase in steps of ten so that new rules can be inserted
+//! in order.
 //!
-//! Names and order are those of `TigerBeetle`'s public protocol (0.17), so that its users feel at home.
+//! Names and order follow `TigerBeetle`'s public protocol (0.17), so that they are familiar to its users.
 
 use fen_terms::named;
 
 named! {
-    /// The answer to one event of `create_accounts`.
+    /// The result of one event of `create_accounts`.
     CreateAccountStatus: u16 {
-        /// Another event of its chain was refused, so nothing of the chain was done.
+        /// Another event in the chain was rejected, so none of the chain was applied.
         LinkedEventFailed = 10, "linked_event_failed";
-        /// The last event of a command has the flag `linked`, and no next one follows.
+        /// The last event of a command has the `linked` flag, leaving the chain unterminated.
         LinkedEventChainOpen = 20, "linked_event_chain_open";
-        /// The first event of the command is imported, and this one is not.
+        /// The command's first event is imported, but this one is not.
         ImportedEventExpected = 30, "imported_event_expected";
-        /// The first event of the command is not imported, and this one is.
+        /// The command's first event is not imported, but this one is.
         ImportedEventNotExpected = 40, "imported_event_not_expected";
-        /// The ledger gives the stamp, unless the event is imported.
+        /// The ledger assigns the timestamp unless the event is imported.
         TimestampMustBeZero = 50, "timestamp_must_be_zero";
-        /// An imported event bears a stamp from 1 to 2^63 - 1.
+        /// The timestamp of an imported event must be between 1 and 2^63 - 1.
         ImportedEventTimestampOutOfRange = 60, "imported_event_timestamp_out_of_range";
-        /// An imported event lies in the past.
+        /// The timestamp of an imported event must be in the past.
         ImportedEventTimestampMustNotAdvance = 70, "imported_event_timestamp_must_not_advance";
-        /// A field that has no meaning yet is not zero.
+        /// A reserved field is not zero.
         ReservedField = 80, "reserved_field";
-        /// A flag that has no meaning yet is set.
+        /// A reserved flag is set.
         ReservedFlag = 90, "reserved_flag";
-        /// Zero names nothing.
+        /// Zero is not a valid id.
         IdMustNotBeZero = 100, "id_must_not_be_zero";
         /// The largest id is reserved.
         IdMustNotBeIntMax = 110, "id_must_not_be_int_max";
-        /// The id is taken, with other flags.
+        /// The id exists with different flags.
         ExistsWithDifferentFlags = 120, "exists_with_different_flags";
-        /// The id is taken, with another `user_data_128`.
+        /// The id exists with a different `user_data_128`.
         ExistsWithDifferentUserData128 = 130, "exists_with_different_user_data_128";
-        /// The id is taken, with another `user_data_64`.
+        /// The id exists with a different `user_data_64`.
         ExistsWithDifferentUserData64 = 140, "exists_with_different_user_data_64";
-        /// The id is taken, with another `user_data_32`.
+        /// The id exists with a different `user_data_32`.
         ExistsWithDifferentUserData32 = 150, "exists_with_different_user_data_32";
-        /// The id is taken, in another currency.
+        /// The id exists with a different currency.
         ExistsWithDifferentLedger = 160, "exists_with_different_ledger";
-        /// The id is taken, with another code.
+        /// The id exists with a different code.
         ExistsWithDifferentCode = 170, "exists_with_different_code";
-        /// The id is taken, and the account was opened with another limit, or without one. Once somebody has changed its limit, the book does
-        /// not know any more what it was, and the answer is `exists`; and so it is where no limit is asked for.
+        /// The id exists, and the account was opened with a different limit or none. Once the limit has been
+        /// changed, the book no longer knows the original and returns `exists`. It also returns that if the
+        /// request has no limit.
         ExistsWithDifferentLimit = 172, "exists_with_different_limit";
-        /// The id is taken, and the transfer of the opening balance was not posted, or posted something else. Where no balance is asked for, the
-        /// answer is `exists`, whatever the account was opened with.
+        /// The id exists, and the opening balance transfer was not posted or differs. If the request has no
+        /// opening balance, the result is `exists` regardless of the account's opening balance.
         ExistsWithDifferentOpeningBalance = 174, "exists_with_different_opening_balance";
-        /// The very same account was opened before.
+        /// An identical account already exists.
         Exists = 180, "exists";
-        /// Two of the flags contradict each other.
+        /// Two of the flags are mutually exclusive.
         FlagsAreMutuallyExclusive = 190, "flags_are_mutually_exclusive";
-        /// An account begins with nothing reserved.
+        /// A new account must have no pending debits.
         DebitsPendingMustBeZero = 200, "debits_pending_must_be_zero";
-        /// An account begins with nothing on it; an opening balance is stated apart.
+        /// A new account must have no posted debits; an opening balance is specified separately.
         DebitsPostedMustBeZero = 210, "debits_posted_must_be_zero";
-        /// An account begins with nothing reserved.
+        /// A new account must have no pending credits.
         CreditsPendingMustBeZero = 220, "credits_pending_must_be_zero";
-        /// An account begins with nothing on it; an opening balance is stated apart.
+        /// A new account must have no posted credits; an opening balance is specified separately.
         CreditsPostedMustBeZero = 230, "credits_posted_must_be_zero";
-        /// Every account and transfer is of a currency or asset.
+        /// Every account and transfer must specify a currency or asset.
         LedgerMustNotBeZero = 240, "ledger_must_not_be_zero";
-        /// Every account and transfer says of which kind it is.
+        /// Every account and transfer must specify a code for its kind.
         CodeMustNotBeZero = 250, "code_must_not_be_zero";
-        /// Only an account that one of its flags limits has a limit.
+        /// A limit requires one of the flags that restrict the account's balance.
         LimitNeedsALimitingFlag = 251, "limit_needs_a_limiting_flag";
-        /// An opening balance is a debit or a credit.
+        /// An opening balance must be either a debit or a credit, not both.
         OpeningBalanceHasTwoSides = 252, "opening_balance_has_two_sides";
-        /// Imported events come in the order of their stamps.
+        /// Imported events must be in timestamp order.
         ImportedEventTimestampMustNotRegress = 260, "imported_event_timestamp_must_not_regress";
-        /// The transfer that brings the opening balance was refused.
+        /// The opening balance transfer was rejected.
         OpeningBalanceRefused = 261, "opening_balance_refused";
-        /// Done.
+        /// The account was created.
         Created = 0, "created";
     }
 }
 
 named! {
-    /// The answer to one event of `create_transfers`.
+    /// The result of one event of `create_transfers`.
     CreateTransferStatus: u16 {
-        /// Another event of its chain was refused, so nothing of the chain was done.
+        /// Another event in the chain was rejected, so none of the chain was applied.
         LinkedEventFailed = 10, "linked_event_failed";
-        /// The last event of a command has the flag `linked`, and no next one follows.
+        /// The last event of a command has the `linked` flag, leaving the chain unterminated.
         LinkedEventChainOpen = 20, "linked_event_chain_open";
-        /// A chain that ends at once has all its accounts on one shard.
+        /// A chain that completes immediately must have all its accounts on one shard.
         LinkedEventsCrossShards = 22, "linked_events_cross_shards";
-        /// Events with stamps of their own are taken where both accounts are on one shard.
+        /// An imported event must have both accounts on the same shard.
         ImportedEventCrossesShards = 24, "imported_event_crosses_shards";
-        /// The first event of the command is imported, and this one is not.
+        /// The command's first event is imported, but this one is not.
         ImportedEventExpected = 30, "imported_event_expected";
-        /// The first event of the command is not imported, and this one is.
+        /// The command's first event is not imported, but this one is.
         ImportedEventNotExpected = 40, "imported_event_not_expected";
-        /// The ledger gives the stamp, unless the event is imported.
+        /// The ledger assigns the timestamp unless the event is imported.
         TimestampMustBeZero = 50, "timestamp_must_be_zero";
-        /// An imported event bears a stamp from 1 to 2^63 - 1.
+        /// The timestamp of an imported event must be between 1 and 2^63 - 1.
         ImportedEventTimestampOutOfRange = 60, "imported_event_timestamp_out_of_range";
-        /// An imported event lies in the past.
+        /// The timestamp of an imported event must be in the past.
         ImportedEventTimestampMustNotAdvance = 70, "imported_event_timestamp_must_not_advance";
-        /// A flag that has no meaning yet is set.
+        /// A reserved flag is set.
         ReservedFlag = 80, "reserved_flag";
-        /// Zero names nothing.
+        /// Zero is not a valid id.
         IdMustNotBeZero = 90, "id_must_not_be_zero";
         /// The largest id is reserved.
         IdMustNotBeIntMax = 100, "id_must_not_be_int_max";
-        /// What the bank itself posts has these ids.
+        /// The id is reserved for the bank's own postings.
         IdMustNotBeTheBanksOwn = 102, "id_must_not_be_the_banks_own";
-        /// The id is taken, with other flags.
+        /// The id exists with different flags.
         ExistsWithDifferentFlags = 110, "exists_with_different_flags";
-        /// The id is taken, for another reservation.
+        /// The id exists with a different pending transfer.
         ExistsWithDifferentPendingId = 120, "exists_with_different_pending_id";
-        /// The id is taken, with another timeout.
+        /// The id exists with a different timeout.
         ExistsWithDifferentTimeout = 130, "exists_with_different_timeout";
-        /// The id is taken, by a transfer from another account.
+        /// The id exists with a different debit account.
         ExistsWithDifferentDebitAccountId = 140, "exists_with_different_debit_account_id";
-        /// The id is taken, by a transfer to another account.
+        /// The id exists with a different credit account.
         ExistsWithDifferentCreditAccountId = 150, "exists_with_different_credit_account_id";
-        /// The id is taken, over another amount.
+        /// The id exists with a different amount.
         ExistsWithDifferentAmount = 160, "exists_with_different_amount";
-        /// The id is taken, with another `user_data_128`.
+        /// The id exists with a different `user_data_128`.
         ExistsWithDifferentUserData128 = 170, "exists_with_different_user_data_128";
-        /// The id is taken, with another `user_data_64`.
+        /// The id exists with a different `user_data_64`.
         ExistsWithDifferentUserData64 = 180, "exists_with_different_user_data_64";
-        /// The id is taken, with another `user_data_32`.
+        /// The id exists with a different `user_data_32`.
         ExistsWithDifferentUserData32 = 190, "exists_with_different_user_data_32";
-        /// The id is taken, in another currency.
+        /// The id exists with a different currency.
         ExistsWithDifferentLedger = 200, "exists_with_different_ledger";
-        /// The id is taken, with another code.
+        /// The id exists with a different code.
         ExistsWithDifferentCode = 210, "exists_with_different_code";
-        /// The very same transfer was posted before.
+        /// An identical transfer was already posted.
         Exists = 220, "exists";
-        /// A transfer with this id was refused for good; the next try takes a new id.
+        /// A transfer with this id was permanently rejected; a new attempt needs a new id.
         IdAlreadyFailed = 230, "id_already_failed";
-        /// Two of the flags contradict each other.
+        /// Two of the flags are mutually exclusive.
         FlagsAreMutuallyExclusive = 240, "flags_are_mutually_exclusive";
-        /// The account that pays is not named.
+        /// The debit account is not specified.
         DebitAccountIdMustNotBeZero = 250, "debit_account_id_must_not_be_zero";
         /// The largest id is reserved.
         DebitAccountIdMustNotBeIntMax = 260, "debit_account_id_must_not_be_int_max";
-        /// The account that is paid is not named.
+        /// The credit account is not specified.
         CreditAccountIdMustNotBeZero = 270, "credit_account_id_must_not_be_zero";
         /// The largest id is reserved.
         CreditAccountIdMustNotBeIntMax = 280, "credit_account_id_must_not_be_int_max";
-        /// Nobody pays himself.
+        /// The debit and credit accounts are the same.
         AccountsMustBeDifferent = 290, "accounts_must_be_different";
-        /// Only a post or a void names a reservation.
+        /// Only a post or a void may specify a pending transfer.
         PendingIdMustBeZero = 300, "pending_id_must_be_zero";
-        /// A post or a void names its reservation.
+        /// A post or a void must specify its pending transfer.
         PendingIdMustNotBeZero = 310, "pending_id_must_not_be_zero";
         /// The largest id is reserved.
         PendingIdMustNotBeIntMax = 320, "pending_id_must_not_be_int_max";
-        /// A transfer cannot end itself.
+        /// A transfer cannot post or void itself.
         PendingIdMustBeDifferent = 330, "pending_id_must_be_different";
-        /// Only a reservation lapses.
+        /// Only a pending transfer can have a timeout.
         TimeoutReservedForPendingTransfer = 340, "timeout_reserved_for_pending_transfer";
-        /// An account is closed by a reservation, so that it can be opened again.
+        /// A closing transfer must be pending, so that the account can be reopened.
         ClosingTransferMustBePending = 350, "closing_transfer_must_be_pending";
-        /// Every account and transfer is of a currency or asset.
+        /// Every account and transfer must specify a currency or asset.
         LedgerMustNotBeZero = 360, "ledger_must_not_be_zero";
-        /// Every account and transfer says of which kind it is.
+        /// Every account and transfer must specify a code for its kind.
         CodeMustNotBeZero = 370, "code_must_not_be_zero";
-        /// The account that pays is not there.
+        /// The debit account does not exist.
         DebitAccountNotFound = 380, "debit_account_not_found";
-        /// The account that is paid is not there.
+        /// The credit account does not exist.
         CreditAccountNotFound = 390, "credit_account_not_found";
-        /// The two accounts are in two currencies.
+        /// The two accounts are in different currencies.
         AccountsMustHaveTheSameLedger = 400, "accounts_must_have_the_same_ledger";
-        /// The transfer is in another currency than its accounts.
+        /// The transfer's currency differs from that of its accounts.
         TransferMustHaveTheSameLedgerAsAccounts = 410, "transfer_must_have_the_same_ledger_as_accounts";
-        /// The bank alone posts from the control accounts of its products.
+        /// Only the bank may debit the control accounts of its products.
         DebitAccountIsAControlAccount = 412, "debit_account_is_a_control_account";
-        /// The bank alone posts to the control accounts of its products.
+        /// Only the bank may credit the control accounts of its products.
         CreditAccountIsAControlAccount = 414, "credit_account_is_a_control_account";
-        /// No reservation has this id.
+        /// The pending transfer does not exist.
         PendingTransferNotFound = 420, "pending_transfer_not_found";
-        /// The transfer with this id was no reservation.
+        /// The referenced transfer is not a pending transfer.
         PendingTransferNotPending = 430, "pending_transfer_not_pending";
-        /// The reservation is from another account.
+        /// The pending transfer has a different debit account.
         PendingTransferHasDifferentDebitAccountId = 440, "pending_transfer_has_different_debit_account_id";
-        /// The reservation is for another account.
+        /// The pending transfer has a different credit account.
         PendingTransferHasDifferentCreditAccountId = 450, "pending_transfer_has_different_credit_account_id";
-        /// The reservation is in another currency.
+        /// The pending transfer has a different currency.
         PendingTransferHasDifferentLedger = 460, "pending_transfer_has_different_ledger";
-        /// The reservation has another code.
+        /// The pending transfer has a different code.
         PendingTransferHasDifferentCode = 470, "pending_transfer_has_different_code";
-        /// More is to be posted than was reserved.
+        /// The amount to post exceeds the reserved amount.
         ExceedsPendingTransferAmount = 480, "exceeds_pending_transfer_amount";
-        /// A reservation is released as a whole.
+        /// A void must release the full reserved amount.
         PendingTransferHasDifferentAmount = 490, "pending_transfer_has_different_amount";
-        /// The reservation was posted before.
+        /// The pending transfer was already posted.
         PendingTransferAlreadyPosted = 500, "pending_transfer_already_posted";
-        /// The reservation was released before.
+        /// The pending transfer was already voided.
         PendingTransferAlreadyVoided = 510, "pending_transfer_already_voided";
-        /// The reservation has lapsed.
+        /// The pending transfer has expired.
         PendingTransferExpired = 520, "pending_transfer_expired";
-        /// Imported events come in the order of their stamps.
+        /// Imported events must be in timestamp order.
         ImportedEventTimestampMustNotRegress = 530, "imported_event_timestamp_must_not_regress";
-        /// The account that pays was opened later.
+        /// The debit account was opened after the imported timestamp.
         ImportedEventTimestampMustPostdateDebitAccount = 540, "imported_event_timestamp_must_postdate_debit_account";
-        /// The account that is paid was opened later.
+        /// The credit account was opened after the imported timestamp.
         ImportedEventTimestampMustPostdateCreditAccount = 550, "imported_event_timestamp_must_postdate_credit_account";
-        /// An imported reservation does not lapse.
+        /// An imported pending transfer cannot have a timeout.
         ImportedEventTimeoutMustBeZero = 560, "imported_event_timeout_must_be_zero";
-        /// The account that pays is closed.
+        /// The debit account is closed.
         DebitAccountAlreadyClosed = 570, "debit_account_already_closed";
-        /// The account that is paid is closed.
+        /// The credit account is closed.
         CreditAccountAlreadyClosed = 580, "credit_account_already_closed";
-        /// The sum of reserved debits would pass 128 bits.
+        /// The pending debits would overflow 128 bits.
         OverflowsDebitsPending = 590, "overflows_debits_pending";
-        /// The sum of reserved credits would pass 128 bits.
+        /// The pending credits would overflow 128 bits.
         OverflowsCreditsPending = 600, "overflows_credits_pending";
-        /// The sum of posted debits would pass 128 bits.
+        /// The posted debits would overflow 128 bits.
         OverflowsDebitsPosted = 610, "overflows_debits_posted";
-        /// The sum of posted credits would pass 128 bits.
+        /// The posted credits would overflow 128 bits.
         OverflowsCreditsPosted = 620, "overflows_credits_posted";
-        /// The sum of all debits would pass 128 bits.
+        /// The total debits would overflow 128 bits.
         OverflowsDebits = 630, "overflows_debits";
-        /// The sum of all credits would pass 128 bits.
+        /// The total credits would overflow 128 bits.
         OverflowsCredits = 640, "overflows_credits";
-        /// The reservation would lapse after the last stamp.
+        /// The expiry time would exceed the maximum timestamp.
         OverflowsTimeout = 650, "overflows_timeout";
-        /// The account that pays has too little.
+        /// The debit account has insufficient funds.
         ExceedsCredits = 660, "exceeds_credits";
-        /// The account that is paid would have more than it owed.
+        /// The credit account's credits would exceed its debits.
         ExceedsDebits = 670, "exceeds_debits";
-        /// The account that pays is dormant, until its customer shows up.
+        /// The debit account is dormant until its customer makes contact.
         DebitAccountIsDormant = 671, "debit_account_is_dormant";
-        /// The record of the customer who pays allows no payments.
+        /// The payer's customer record allows no payments.
         CustomerMayNotPay = 672, "customer_may_not_pay";
-        /// The customer would pay more than he may in a day.
+        /// The payer would exceed their daily limit.
         ExceedsCustomerDayMax = 673, "exceeds_customer_day_max";
-        /// The customer would pay more than he may in a year.
+        /// The payer would exceed their yearly limit.
         ExceedsCustomerYearMax = 674, "exceeds_customer_year_max";
-        /// The customer would owe more than he may.
+        /// The payer would exceed their debt limit.
         ExceedsCustomerOwedMax = 675, "exceeds_customer_owed_max";
         /// The customer's record is closed.
         CustomerIsClosed = 676, "customer_is_closed";
-        /// The customer who is paid would have more than he may.
+        /// The payee would exceed their balance limit.
         ExceedsCustomerBalanceMax = 677, "exceeds_customer_balance_max";
-        /// The money is held, as a court or the bank ordered.
+        /// The funds are on hold by order of a court or the bank.
         ExceedsHolds = 680, "exceeds_holds";
-        /// The account's rule does not allow this payee.
+        /// The account's spending rule does not allow this payee.
         PayeeNotAllowed = 690, "payee_not_allowed";
-        /// The account's rule allows no payment on this day.
+        /// The account's spending rule allows no payments on this day.
         OutsideDatesOfRule = 700, "outside_dates_of_rule";
-        /// The account's rule allows no single payment so large.
+        /// The amount exceeds the spending rule's limit per payment.
         ExceedsPaymentMax = 710, "exceeds_payment_max";
-        /// The account's rule allows less in a day.
+        /// The payment would exceed the spending rule's daily limit.
         ExceedsDayMax = 720, "exceeds_day_max";
-        /// The account's rule allows less in all.
+        /// The payment would exceed the spending rule's total limit.
         ExceedsTotalMax = 730, "exceeds_total_max";
-        /// The account's rule allows fewer payments.
+        /// The payment would exceed the spending rule's number of payments.
         ExceedsPaymentsMax = 740, "exceeds_payments_max";
-        /// The accounts of the month or quarter of its value date are closed.
+        /// The accounting month or quarter of the value date is closed.
         PeriodIsClosed = 750, "period_is_closed";
-        /// It takes back one transfer of an act that has several: all of them go back together, or none.
+        /// The transfer reverses only one transfer of a multi-transfer operation, which must be reversed
+        /// atomically.
         TakesBackAPart = 760, "takes_back_a_part";
-        /// It takes back what was never paid: no payment has that id, it was refused, or it is a reservation.
+        /// The transfer reverses a payment that was never made: it does not exist, was rejected, or is a
+        /// reservation.
         TakesBackNothing = 765, "takes_back_nothing";
-        /// It takes back what the books posted by themselves: that follows from terms, and is corrected by them.
+        /// The transfer reverses an automatic posting. Such postings follow from terms and are corrected
+        /// through them.
         TakesBackTheBanksOwn = 770, "takes_back_the_banks_own";
-        /// Done.
+        /// The transfer was created.
         Created = 0, "created";
     }
 }
 
 named! {
-    /// The answer to one event of `set_limits`.
+    /// The result of one event of `set_limits`.
     SetLimitStatus: u16 {
-        /// Zero names nothing.
+        /// Zero is not a valid id.
         IdMustNotBeZero = 10, "id_must_not_be_zero";
         /// The largest id is reserved.
         IdMustNotBeIntMax = 20, "id_must_not_be_int_max";
-        /// No account has this id.
+        /// The account does not exist.
         AccountNotFound = 30, "account_not_found";
-        /// Only an account that one of its flags limits has a limit.
+        /// A limit requires one of the flags that restrict the account's balance.
         LimitNeedsALimitingFlag = 40, "limit_needs_a_limiting_flag";
-        /// The account is further from zero than the new limit allows.
+        /// The account's balance is already beyond the new limit.
         BalanceExceedsLimit = 50, "balance_exceeds_limit";
-        /// Done.
+        /// The limit was set.
         Set = 0, "set";
     }
 }
 
 impl CreateTransferStatus {
-    /// Refusals that only a cluster of several shards can have: no book alone gives them.
+    /// Rejections that occur only in a cluster with several shards. A single book never returns them.
     pub const OF_SEVERAL_SHARDS: &'static [Self] =
         &[Self::LinkedEventsCrossShards, Self::ImportedEventCrossesShards];
 
-    /// Refusals by a spending rule or a hold of the account that pays, by a customer's record, or for what it takes back.
+    /// Rejections caused by a spending rule or hold on the debit account, by a customer record, or by the
+    /// rules for reversals.
     pub const OF_RULES: &'static [Self] = &[
         Self::DebitAccountIsDormant,
         Self::CustomerMayNotPay,
@@ -310,18 +316,20 @@ impl CreateTransferStatus {
         Self::TakesBackTheBanksOwn,
     ];
 
-    /// Whether this refusal stands behind those that tell of the id itself: then the id was free until now.
+    /// Returns whether this rejection is checked after the id checks, which implies that the id was unused
+    /// until now.
     pub const fn comes_after_the_id(self) -> bool {
         self.number() > Self::IdAlreadyFailed.number()
     }
 
-    /// Whether the refusal says that the id is taken: by the same transfer, by another one, or by one that was refused for good.
+    /// Returns whether the status means that the id is already used: by the same transfer, a different one,
+    /// or a permanently rejected one.
     pub fn tells_of_the_id(self) -> bool {
         (Self::ExistsWithDifferentFlags..=Self::IdAlreadyFailed).contains(&self)
     }
 
-    /// Whether the refusal depended on the moment: then the id is burned, so that a retry under the same id can
-    /// never post what its sender was told had failed.
+    /// Returns whether the rejection depended on transient state. The id is then burned, so that a retry with
+    /// the same id can never post a transfer that was reported as failed.
     pub const fn burns_id(self) -> bool {
         match self {
             Self::DebitAccountNotFound

@@ -1,60 +1,60 @@
-//! The book's tables as a checkpoint names them, and their pages.
+//! The book's tables as identified in a checkpoint, and their pages.
 
-/// The book's tables, numbered for ever.
+/// The book's tables. The numbers must never change.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[repr(u16)]
 pub enum Table {
-    /// Accounts in order of slot.
+    /// Accounts in slot order.
     Accounts = 1,
     /// Limits of accounts that have one.
     Limits = 2,
-    /// Open pending transfers and free slots between them.
+    /// Open pending transfers, and the free slots between them.
     Pendings = 3,
     /// Records of the open chunk.
     Records = 4,
     /// Opening balances of the open chunk.
     Touches = 5,
-    /// Part posts of the open chunk.
+    /// Partial posts of the open chunk.
     PartPosts = 6,
     /// Products and the bank's dates, as bytes.
     Loans = 7,
-    /// Loans in order of slot.
+    /// Loans in slot order.
     LoanRecords = 8,
-    /// What is kept with each loan.
+    /// The metadata of each loan.
     LoanFacts = 9,
-    /// Loan orders as they came.
+    /// Loan commands in arrival order.
     LoanEvents = 10,
-    /// Fields of loan orders that have no fixed size.
+    /// The variable-size fields of loan commands.
     LoanOrders = 11,
-    /// Terms that loans state for themselves.
+    /// Loan-specific terms.
     LoanTerms = 12,
-    /// The registry of payment files, as bytes that tell their own end.
+    /// The payment file registry, as self-delimiting bytes.
     Batches = 13,
-    /// The version of the rules in force, and who asks; not there for the first.
+    /// The active behaviour version and the current caller. Absent under the first version.
     Behaviour = 14,
     /// Deposit products, as bytes.
     Deposits = 15,
-    /// Deposits in the order in which they were opened.
+    /// Deposits in the order they were opened.
     DepositRecords = 16,
     /// Closing balances of deposits.
     DepositSteps = 17,
     /// Spending rules and holds, as bytes.
     Purposes = 18,
-    /// What counted from each day, of deposits whose interest earns nothing itself.
+    /// Amounts by value date, for deposits whose interest does not compound.
     ValueDays = 19,
-    /// Models and policies that decided, as bytes.
+    /// The models and policies used in decisions, as bytes.
     Decisions = 30,
-    /// Credit decisions in the order in which they came.
+    /// Credit decisions in arrival order.
     DecisionRecords = 31,
-    /// The lengths of the tables of receivables, as bytes.
+    /// The lengths of the receivables tables, as bytes.
     Receivables = 40,
-    /// Claims in the order in which they were confirmed.
+    /// Claims in the order they were confirmed.
     Claims = 41,
-    /// Who holds what of them.
+    /// The parts of claims and their holders.
     ClaimParts = 42,
-    /// How parts of them changed hands.
+    /// The transfers of parts between holders.
     Handovers = 43,
-    /// Who answers for parts.
+    /// The parties with recourse liability for parts.
     Backers = 44,
 }
 
@@ -88,8 +88,8 @@ impl Table {
         (44, Table::Backers),
     ];
 
-    /// The tables of the open chunk, the products and the payment files: every checkpoint has all their pages, and none
-    /// of an earlier one's.
+    /// The tables of the open chunk, the products and the payment files. Every checkpoint contains all of
+    /// their pages and reuses none from an earlier checkpoint.
     pub const OF_OPEN_CHUNK: [Table; 10] = [
         Table::Records,
         Table::Touches,
@@ -103,7 +103,7 @@ impl Table {
         Table::Receivables,
     ];
 
-    /// The table's number in a checkpoint.
+    /// Returns the table's number in a checkpoint.
     pub fn number(self) -> u16 {
         Self::ALL.iter().find(|(_, table)| *table == self).map_or(0, |(number, _)| *number)
     }
@@ -116,10 +116,10 @@ impl Table {
 /// One page of one table.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TablePage {
-    /// Whose.
+    /// The table.
     pub table: Table,
-    /// Which.
+    /// The page number.
     pub page: u32,
-    /// Exactly [`PAGE_BYTES`](crate::pages::PAGE_BYTES).
+    /// The contents: exactly [`PAGE_BYTES`](crate::pages::PAGE_BYTES) bytes.
     pub bytes: Vec<u8>,
 }

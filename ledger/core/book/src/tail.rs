@@ -1,7 +1,7 @@
 //! The in-memory tail of the journal: the open chunk, and full chunks until storage has sealed them.
 //!
-//! **Invariants.** Records are appended, never changed. A chunk is closed exactly when a record is due and
-//! [`CHUNK_RECORDS`] stand in it. A record is here or in a sealed segment, never in neither.
+//! **Invariants.** Records are append-only. A chunk is closed exactly when it holds [`CHUNK_RECORDS`] and
+//! another record is to be appended. Every record is always either here or in a sealed segment.
 
 use crate::account::Balances;
 use crate::accounts::{index_to_slot, slot_to_index};
@@ -13,7 +13,7 @@ use crate::transfer::{Transfer, TransferFlags};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-/// What the book must find in a chunk of the tail.
+/// The in-memory indexes over one chunk of the tail.
 struct ChunkIndex {
     ids: SlotIndex,
     highest: HighestIds,
@@ -62,12 +62,12 @@ fn empty_chunk(number: u32) -> Chunk {
     }
 }
 
-/// See the module's words.
+/// The tail of the journal. See the module documentation.
 pub struct Tail {
     open: Chunk,
     index: ChunkIndex,
     full: VecDeque<(Arc<Chunk>, ChunkIndex)>,
-    /// A forgotten chunk's memory: taken again, it costs no page fault.
+    /// The memory of an evicted chunk. Reusing it avoids page faults.
     spare: Option<(Chunk, ChunkIndex)>,
     last_transfer_timestamp: Timestamp,
 }
@@ -77,7 +77,7 @@ impl Tail {
         Self::restore(empty_chunk(0), Timestamp::ZERO)
     }
 
-    /// Puts the open chunk of a checkpoint into service.
+    /// Restores the tail from a checkpoint's open chunk.
     pub(crate) fn restore(open: Chunk, last_transfer_timestamp: Timestamp) -> Self {
         let mut index = ChunkIndex::new();
         for (position, record) in open.records.iter().enumerate() {
@@ -86,33 +86,33 @@ impl Tail {
         Self { open, index, full: VecDeque::new(), spare: None, last_transfer_timestamp }
     }
 
-    /// The stamp of the newest transfer ever posted; zero where there is none.
+    /// Returns the timestamp of the most recent transfer, or zero if there is none.
     pub fn last_transfer_stamp(&self) -> Timestamp {
         self.last_transfer_timestamp
     }
 
-    /// How many records the journal has, sealed ones included.
+    /// Returns the number of records in the journal, including sealed ones.
     pub fn next_number(&self) -> RecordNumber {
         let open_records = u64::try_from(self.open.records.len()).unwrap_or(u64::MAX);
         RecordNumber::new(self.open.first().get().saturating_add(open_records))
     }
 
-    /// The open chunk; it grows.
+    /// Returns the open chunk, to which records are appended.
     pub fn open_chunk(&self) -> &Chunk {
         &self.open
     }
 
-    /// Full chunks that storage has not sealed yet, oldest first.
+    /// Returns the full chunks that storage has not sealed yet, oldest first.
     pub fn full_chunks(&self) -> impl DoubleEndedIterator<Item = &Arc<Chunk>> {
         self.full.iter().map(|(chunk, _)| chunk)
     }
 
-    /// All chunks of the tail, oldest first.
+    /// Returns all chunks of the tail, oldest first.
     pub fn chunks(&self) -> impl DoubleEndedIterator<Item = &Chunk> {
         self.full.iter().map(|(chunk, _)| &**chunk).chain(core::iter::once(&self.open))
     }
 
-    /// The record with this id: a transfer, or the mark of a burned id.
+    /// Returns the record with this id: a transfer or a burned-id marker.
     #[inline]
     pub fn find(&self, id: TransferId) -> Option<&Transfer> {
         if let Some(record) = self.index.find(&self.open, id) {
@@ -121,7 +121,8 @@ impl Tail {
         self.full.iter().rev().find_map(|(chunk, index)| index.find(chunk, id))
     }
 
-    /// Looks ahead: the entries at an id's home in the indexes that it will be looked for in, and in the one that it will be entered in.
+    /// Prefetches an id's home bucket in the indexes that will be searched for it and in the index that it
+    /// will be inserted into.
     #[inline]
     pub(crate) fn peek(&self, id: TransferId) -> u64 {
         let hash = hash_of(id.get());
@@ -129,7 +130,7 @@ impl Tail {
         full.fold(self.index.ids.peek(hash), |seen, (_, index)| seen ^ index.ids.peek(hash))
     }
 
-    /// The post, void or expiry that ended a pending transfer.
+    /// Returns the post, void or expiry that ended a pending transfer.
     pub fn resolution(&self, pending_id: TransferId) -> Option<&Transfer> {
         if let Some(record) = self.index.resolution(&self.open, pending_id) {
             return Some(record);
@@ -137,7 +138,7 @@ impl Tail {
         self.full.iter().rev().find_map(|(chunk, index)| index.resolution(chunk, pending_id))
     }
 
-    /// Whether a transfer of the tail bears exactly this stamp.
+    /// Returns whether a transfer in the tail has exactly this timestamp.
     pub fn has_stamp(&self, timestamp: Timestamp) -> bool {
         self.chunks().any(|chunk| {
             let first = chunk.records.partition_point(|record| record.timestamp < timestamp);
@@ -148,8 +149,8 @@ impl Tail {
         })
     }
 
-    /// Makes room for one record, and says which chunk it will stand in, plus one: the mark that the accounts
-    /// it moves must bear.
+    /// Makes space for one record and returns the number of its chunk plus one. The accounts that the record
+    /// touches must be marked with this value.
     #[inline]
     pub(crate) fn reserve_record(&mut self) -> u32 {
         if self.open.records.len() == CHUNK_RECORDS {
@@ -168,13 +169,14 @@ impl Tail {
         self.full.push_back((Arc::new(chunk), index));
     }
 
-    /// Notes an account's first entry in the open chunk: what its records came to before, and the mark that it bore.
+    /// Records an account's first entry in the open chunk, with its prior recorded balances and its previous
+    /// chunk marker.
     #[inline]
     pub(crate) fn touch(&mut self, slot: AccountSlot, opening: Balances, previous: u32) {
         self.open.touches.push(OpeningBalance { opening, slot, previous, reserved: 0 });
     }
 
-    /// Appends a record for which room was made.
+    /// Appends a record after space was made for it.
     #[inline]
     pub(crate) fn push(&mut self, record: &Transfer, slots: [AccountSlot; 2]) {
         assert!(record.timestamp >= self.last_transfer_timestamp, "stamps never fall along the journal");
@@ -185,14 +187,15 @@ impl Tail {
         self.open.slots.push(slots);
     }
 
-    /// Notes that the record about to be pushed posts less than its pending transfer had reserved.
+    /// Records that the next record posts less than its pending transfer reserved.
     #[inline]
     pub(crate) fn record_partial_post(&mut self, pending_amount: Amount) {
         let position = index_to_slot(self.open.records.len()).get();
         self.open.part_posts.push(PartPost { pending_amount, position, reserved: [0; 3] });
     }
 
-    /// Drops a full chunk that storage has sealed and indexed. Out of turn or unknown: nothing happens.
+    /// Evicts a full chunk that storage has sealed and indexed. Does nothing if the chunk is unknown or not
+    /// the oldest.
     pub(crate) fn evict(&mut self, number: u32) {
         let is_next = self.full.front().is_some_and(|(chunk, _)| chunk.number == number);
         let Some((chunk, mut index)) = self.full.pop_front_if(|_| is_next) else { return };
@@ -209,7 +212,7 @@ impl Tail {
     }
 }
 
-/// The mark of an id that was refused for good.
+/// Builds the marker record for a permanently rejected id.
 pub(crate) fn burned(id: TransferId, timestamp: Timestamp) -> Transfer {
     Transfer { id, flags: TransferFlags::BURNED, timestamp, ..Transfer::default() }
 }

@@ -1,60 +1,63 @@
-//! A transfer: 128 bytes, the same in a client's request, in the log, in the journal and in a look-up's answer.
+//! The transfer record: 128 bytes, with the same layout in a client's request, the log, the journal and a
+//! lookup result.
 
 use crate::quantity::{AccountId, Amount, Code, LedgerCode, Timestamp, TimeoutSeconds, TransferId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The code of a late entry: an accountant's transfer that counts on the day in `user_data_32`, which is closed. It is refused once
-/// that day's month is closed to value dates.
+/// The code of a late entry: an accounting transfer that takes effect on the closed day in `user_data_32`. It
+/// is rejected once that day's month is closed to value dates.
 pub const LATE_ENTRY_CODE: u16 = 9_903;
-/// The code of an exchange of currencies: a linked chain of transfers, each of which names the first one in `user_data_128`.
+/// The code of a currency exchange: a linked chain of transfers, each of which references the first in
+/// `user_data_128`.
 pub const EXCHANGE_CODE: u16 = 9_902;
-/// What all late entries have in `user_data_128`, by which an index finds them: the bytes of `fen late`.
+/// The `user_data_128` of all late entries, which lets an index find them: the bytes of `fen late`.
 pub const LATE_ENTRY_REFERENCE: u128 = 0x6665_6e20_6c61_7465;
 
-/// What a transfer is and does, one bit each.
+/// Bit flags that determine a transfer's kind and behaviour.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(transparent)]
 pub struct TransferFlags(u16);
 
 impl TransferFlags {
-    /// No flag.
+    /// No flags.
     pub const NONE: Self = Self(0);
-    /// Posted together with the next event, or not at all.
+    /// Posted atomically with the next event.
     pub const LINKED: Self = Self(1 << 0);
     /// Reserves the amount instead of posting it.
     pub const PENDING: Self = Self(1 << 1);
     /// Posts (all or part of) the pending transfer `pending_id`.
     pub const POST_PENDING_TRANSFER: Self = Self(1 << 2);
-    /// Releases the pending transfer `pending_id`.
+    /// Voids the pending transfer `pending_id`.
     pub const VOID_PENDING_TRANSFER: Self = Self(1 << 3);
-    /// Moves at most what keeps the debit account's debits within its credits.
+    /// Caps the amount so that the debit account's debits do not exceed its credits.
     pub const BALANCING_DEBIT: Self = Self(1 << 4);
-    /// Moves at most what keeps the credit account's credits within its debits.
+    /// Caps the amount so that the credit account's credits do not exceed its debits.
     pub const BALANCING_CREDIT: Self = Self(1 << 5);
     /// Closes the debit account until voided or expired.
     pub const CLOSING_DEBIT: Self = Self(1 << 6);
     /// Closes the credit account until voided or expired.
     pub const CLOSING_CREDIT: Self = Self(1 << 7);
-    /// Bears a stamp of its own, from the past.
+    /// The transfer has a client-supplied timestamp in the past.
     pub const IMPORTED: Self = Self(1 << 8);
-    /// Only in the journal, and among what is reserved without a record: the payee is another shard's customer. `pending_id` names his
-    /// account, for which a clearing account stands here; see [`clearing`](crate::clearing).
+    /// Only in the journal and on unrecorded reservations: the payee is on another shard. `pending_id` holds
+    /// the payee's account, and a clearing account takes its place on this shard; see
+    /// [`clearing`](crate::clearing).
     pub const TO_ELSEWHERE: Self = Self(1 << 9);
-    /// Only in the journal: the same of the payer.
+    /// Only in the journal: the payer is on another shard.
     pub const FROM_ELSEWHERE: Self = Self(1 << 10);
-    /// Either of the two.
+    /// Both cross-shard flags.
     pub const ELSEWHERE: Self = Self(Self::TO_ELSEWHERE.0 | Self::FROM_ELSEWHERE.0);
-    /// Only in the journal: not a transfer but a part of a [non-money record](crate::non_money).
+    /// Only in the journal: the record is part of a [non-money record](crate::non_money), not a transfer.
     pub const NON_MONEY: Self = Self(1 << 13);
     /// The name of [`Self::NON_MONEY`] in the first release.
     #[doc(hidden)]
     pub const MEMO: Self = Self::NON_MONEY;
-    /// Only in the journal: not a transfer but the mark of an id that was refused for good.
+    /// Only in the journal: the record marks a permanently rejected id and is not a transfer.
     pub const BURNED: Self = Self(1 << 14);
-    /// Only in the journal: not a transfer but the expiry of the pending transfer `pending_id`.
+    /// Only in the journal: the record is the expiry of the pending transfer `pending_id`, not a transfer.
     pub const EXPIRY: Self = Self(1 << 15);
 
-    /// Every flag that a client may set with the name that it has in `fen exec`, in bit order.
+    /// The flags that a client may set, with their names in `fen exec`, in bit order.
     pub const NAMES: [(&'static str, Self); 9] = [
         ("linked", Self::LINKED),
         ("pending", Self::PENDING),
@@ -70,48 +73,50 @@ impl TransferFlags {
 
 impl_flags!(TransferFlags, 9);
 
-/// One transfer: a debit and a credit of one amount.
+/// A transfer: a debit and a credit of the same amount.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct Transfer {
-    /// Who it is; a second one with the same id answers `exists` or what differs.
+    /// The id, which is an idempotency key: a second transfer with the same id returns `exists` or the field
+    /// that differs.
     pub id: TransferId,
     /// The account debited.
     pub debit_account_id: AccountId,
     /// The account credited.
     pub credit_account_id: AccountId,
-    /// Asked for in a request, moved in a record.
+    /// The requested amount in a request; the amount actually moved in a record.
     pub amount: Amount,
     /// The pending transfer that a post or a void ends.
     pub pending_id: TransferId,
-    /// The client's own, not read by the book.
+    /// Client-defined data, not interpreted by the book.
     pub user_data_128: u128,
-    /// The client's own, not read by the book.
+    /// Client-defined data, not interpreted by the book.
     pub user_data_64: u64,
-    /// The client's own, not read by the book.
+    /// Client-defined data, not interpreted by the book.
     pub user_data_32: u32,
-    /// How long a pending transfer holds the money; zero is for ever.
+    /// How long a pending transfer reserves the funds; zero means indefinitely.
     pub timeout: TimeoutSeconds,
-    /// Currency or asset.
+    /// The currency or asset.
     pub ledger: LedgerCode,
-    /// Reason, in the bank's own list.
+    /// A bank-defined reason code.
     pub code: Code,
-    /// What it does.
+    /// The transfer's flags.
     pub flags: TransferFlags,
-    /// When it was posted; zero in a request that is not imported.
+    /// The posting time. Zero in a request unless the transfer is imported.
     pub timestamp: Timestamp,
 }
 
 const _: () = assert!(size_of::<Transfer>() == 128 && align_of::<Transfer>() == 16);
 
 impl Transfer {
-    /// Whether this journal record is a transfer and not the mark of a burned id or of an expiry, or a non-money record.
+    /// Returns whether this journal record is a transfer rather than a burned-id marker, an expiry or a
+    /// non-money record.
     pub const fn is_transfer(&self) -> bool {
         let non_transfer = TransferFlags::BURNED.with(TransferFlags::EXPIRY).with(TransferFlags::NON_MONEY);
         !self.flags.intersects(non_transfer)
     }
 
-    /// The pending transfer that this record of the journal ends; zero where it ends none.
+    /// Returns the id of the pending transfer that this journal record ends, or zero if it ends none.
     pub const fn ended_id(&self) -> TransferId {
         if self.flags.intersects(TransferFlags::ELSEWHERE) { TransferId::ZERO } else { self.pending_id }
     }

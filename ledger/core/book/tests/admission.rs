@@ -1,4 +1,5 @@
-//! What passes the door of a log can be read and applied; what does not is told by the same statuses as in the books.
+//! Tests of log admission. Every accepted command can be decoded and applied, and a rejected one gets the
+//! same statuses as in the book.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -31,7 +32,7 @@ fn funders(count: u128) -> Vec<Funder> {
     (1..=count).map(|id| Funder { id, share: Percent::parse("1").unwrap() }).collect()
 }
 
-/// What a book answers to a product, by way of the log where it fits.
+/// Returns the status for a product, passing it through the log encoding if it is admitted.
 fn put_product_status(product: &Product) -> ProductStatus {
     let command = LoanCommand::PutProduct(Box::new(product.clone()));
     if let Some(status) = command.refusal() {
@@ -121,7 +122,7 @@ fn behaviour_version_never_decreases() {
     }
 }
 
-/// Money from anywhere, the ends of its type among it.
+/// Generates arbitrary amounts, including the extremes of the type.
 fn money() -> impl Strategy<Value = Money> {
     let edges = [i128::MIN, -1, 0, 1, 1_000_000_000_000_000_000, 1_000_000_000_000_000_001, i128::MAX];
     prop_oneof![3 => 0..1_000_000_i128, 1 => any::<i128>(), 2 => prop::sample::select(edges.to_vec())]
@@ -169,7 +170,7 @@ fn any_product() -> impl Strategy<Value = Product> {
 }
 
 proptest! {
-    /// Either a status at the door, or bytes that say the same and that a book applies.
+    /// A product is either rejected at admission, or its encoding round-trips and a book applies it.
     #[test]
     fn accepted_products_decode_and_apply(product in any_product()) {
         let status = put_product_status(&product);
@@ -180,7 +181,7 @@ proptest! {
     }
 }
 
-/// A restart reads them; loans, agreements and files have tests of their own.
+/// A restart decodes these commands. Loans, agreements and payment files have their own tests.
 #[test]
 fn all_command_kinds_round_trip() {
     let (accounts, transfers) = ([Account::default(); 2], [Transfer::default(); 3]);

@@ -1,4 +1,4 @@
-//! The days that a bank has closed come back from a checkpoint in their order, or not at all.
+//! A bank's closed days are restored from a checkpoint in order, or the restore fails.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -11,7 +11,7 @@ fn date(text: &str) -> BusinessDate {
     BusinessDate::new(Day::parse(text).unwrap().number())
 }
 
-/// The checkpoint of a bank that has closed these days, one after the other.
+/// Returns the checkpoint of a bank that has closed these days in sequence.
 fn checkpoint(days: &[&str]) -> (Header, Vec<TablePage>) {
     let (mut book, mut clock) = (Book::new(), 1_000);
     for through in days {
@@ -36,7 +36,7 @@ fn restore(header: &Header, pages: &[TablePage]) -> Result<Book, String> {
     restore.finish()
 }
 
-/// Where the line of a day begins: its number, and the last stamp before it.
+/// Returns the offset of a day's entry, which holds the day number and the last timestamp before it.
 fn offset_of(bytes: &[u8], day: BusinessDate) -> usize {
     bytes.windows(4).rposition(|window| window == day.get().to_le_bytes()).unwrap()
 }
@@ -53,7 +53,7 @@ fn restore_rejects_closed_days_out_of_order() {
     assert_eq!(second_offset, first_offset + LINE_BYTES);
     page.bytes[first_offset..second_offset + LINE_BYTES].rotate_left(LINE_BYTES);
     assert!(restore(&header, &pages).is_err(), "a later day before an earlier one");
-    // With the days put right their moments still go back.
+    // With the days back in order, their timestamps still decrease.
     let page = pages.iter_mut().find(|page| page.table == Table::Loans).unwrap();
     let (before, after) = page.bytes.split_at_mut(second_offset);
     before[first_offset..first_offset + 4].swap_with_slice(&mut after[..4]);

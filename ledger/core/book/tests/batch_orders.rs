@@ -1,4 +1,4 @@
-//! Orders to the registry of payment files go into bytes and back, and bytes that are none are refused.
+//! Commands for the payment file registry round-trip through their encoding, and invalid bytes are rejected.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -39,7 +39,7 @@ fn instruction(last_on: Option<BusinessDate>, amount: Option<Amount>) -> Instruc
     }
 }
 
-/// One of every kind, and of every choice within it.
+/// Returns one command of every kind and of every variant within it.
 fn commands() -> Vec<BatchOrder> {
     let progress = BatchProgress { position: 9, taken: 7, taken_sum: Amount::new(1 << 70), refused: 2 };
     let report = |next| BatchOrder::Report { key: 5, progress, next };
@@ -93,7 +93,7 @@ fn unknown_kinds_and_variants_are_rejected() {
         bytes[0] = 200;
         assert!(BatchOrder::decode(&bytes).is_err(), "{command:?}");
     }
-    // What comes next stands in front of the day, a decision at the end.
+    // The next-step tag precedes the day, and a decision's tag is the last byte.
     let progress = BatchProgress::default();
     let mut bytes = BatchOrder::Report { key: 5, progress, next: Next::Done }.encode();
     let index = bytes.len() - 5;

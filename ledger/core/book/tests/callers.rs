@@ -1,4 +1,4 @@
-//! Who asked for a command is told in front of what it makes, and again from time to time.
+//! A command's caller is recorded before its records, and again periodically.
 
 use fen_book::callers::CALLER_RECORD_INTERVAL;
 use fen_book::non_money::CALLER_CODE;

@@ -1,4 +1,4 @@
-//! A book restored from a checkpoint's pages goes on exactly as the book that was frozen.
+//! Tests that a book restored from checkpoint pages behaves exactly like the book that was frozen.
 
 use fen_book::snapshot::{Header, Restore, SNAPSHOT_VERSION, TablePage};
 use fen_book::{

@@ -1,9 +1,10 @@
-//! Loans in the compact state against the fold: random products, borrowers and lives, and after every command
-//! the audit, which folds every loan anew and compares position, next change and compact state, and the control accounts.
+//! Checks compact loan state against the fold, using random products, borrowers and scenarios. After every
+//! command, the audit refolds every loan and compares its position, next change and compact state, and the
+//! control accounts.
 //!
-//! Each life is told twice, to a book that takes day-end whole and to one that takes it in small chunks and is restored
-//! from a checkpoint now and then: at the end both show the same loans. `FEN_LIVES_SEED` and `FEN_LIVES_CASES` choose
-//! other lives.
+//! Each scenario runs on two books. One runs day-end in a single step, and the other runs it in small chunks
+//! and is occasionally restored from a checkpoint. Both must end with the same loans. `FEN_LIVES_SEED` and
+//! `FEN_LIVES_CASES` select other scenarios.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -35,7 +36,7 @@ const BANK: u128 = 9;
 const PRODUCTS: u64 = 3;
 const BORROWERS: u64 = 4;
 
-/// A small generator of its own, so that a seed tells the same life everywhere.
+/// A small self-contained random number generator, so that a seed produces the same scenario everywhere.
 struct Rng(u64);
 
 impl Rng {
@@ -64,7 +65,7 @@ fn percent(text: &str) -> Percent {
     Percent::parse(text).unwrap()
 }
 
-/// Targets in a random order; the ages mostly oldest first.
+/// Generates a random allocation order, usually with the oldest ages first.
 fn allocation(rng: &mut Rng) -> Allocation {
     let mut listed: Vec<Target> = Target::all().collect();
     for _ in 0..3 {
@@ -179,7 +180,7 @@ impl Fixture {
         let restored = self.pages.restore();
         assert_eq!(loan_state_bytes(&restored), loan_state_bytes(&self.book), "a checkpoint holds all there is");
         self.book = restored;
-        // What is restored is clean; what changes from here on is written again.
+        // A restored book has no dirty pages, so only later changes are written again.
         self.audit("restored");
     }
 
@@ -203,7 +204,7 @@ impl Fixture {
         (1..=40).map(|id| self.book.loans().view(id, self.book.accounts()).map(without_effects)).collect()
     }
 
-    /// The portfolio reads records; here its figures are added up from lives that were folded.
+    /// Checks the portfolio, which is computed from records, against totals from folded loan states.
     fn audit_portfolio(&self) {
         let views: Vec<LoanView> = self.views().into_iter().flatten().collect();
         for product in self.book.portfolio().products {
@@ -213,7 +214,7 @@ impl Fixture {
             let principal: Money = open().map(|view| view.outstanding.principal).sum();
             assert_eq!(product.drawn, of_product().map(|view| view.drawn).sum());
             if product.given_up.loans > 0 {
-                // A view shows an overpaid loan as overpaid, whether it was charged off or not.
+                // A view reports an overpaid loan as overpaid, even if it was charged off.
                 continue;
             }
             assert_eq!((product.open.loans, product.open.principal), (count(open().count()), principal));
@@ -234,7 +235,8 @@ impl Fixture {
         }
     }
 
-    /// Debits less credits: what day-end nets out in a chunk depends on the chunk.
+    /// Returns net balances (debits less credits). Gross totals would differ, because day-end nets postings
+    /// per chunk.
     fn balances(&self) -> Vec<(u128, i128)> {
         let slots = (0..self.book.accounts().len()).map(|slot| u32::try_from(slot).unwrap());
         let accounts = slots.map(|slot| *self.book.accounts().get(fen_book::AccountSlot::new(slot)));
@@ -245,7 +247,7 @@ impl Fixture {
     }
 }
 
-/// A loan that is paid counts as paid, though money is owed back of it.
+/// Returns whether a loan is repaid, even if an overpayment is still owed to the borrower.
 fn is_paid(view: &LoanView) -> bool {
     let is_overpaid = view.state == LoanState::Overpaid && !view.outstanding.total().is_positive();
     is_overpaid || view.state == LoanState::Closed
@@ -259,7 +261,7 @@ fn days_before(today: BusinessDate, days: u64) -> BusinessDate {
     BusinessDate::new(today.get() - i32::try_from(days).unwrap())
 }
 
-/// Something that happens to a loan, mostly ordinary.
+/// Generates a random loan operation, usually an ordinary one.
 fn operation(
     id: u128,
     loans: u64,
@@ -326,10 +328,10 @@ fn operation(
     LoanOrder { id, loan_id, effective_on, act: action }
 }
 
-/// How many of the loans had a compact state, and how many folded, at the end of a life.
+/// Runs one scenario. Returns the final numbers of compact and folded loans.
 fn run_scenario(seed: u64) -> (usize, usize) {
     let mut rng = Rng(seed);
-    // Strange things happen in some lives often, in most hardly ever.
+    // Unusual events are frequent in some scenarios and rare in most.
     let rarity = rng.choose(&[40, 400, 4_000]);
     let mut fixtures = [Fixture::new(0), Fixture::new(1 + u32::try_from(rng.below(3)).unwrap())];
     let behaviour = if seed.is_multiple_of(2) { Behaviour::NEWEST } else { Behaviour::FIRST };

@@ -1,5 +1,5 @@
-//! Credit decisions in the log: a case is decided once, a withdrawn consent covers nothing, a model on trial approves so much, and what
-//! became of its loans is told by score.
+//! Tests of credit decisions in the log: each case is decided once, a withdrawn consent covers nothing, a
+//! sandboxed model's approvals are capped, and loan outcomes are reported by score.
 
 use crate::world;
 
@@ -38,7 +38,7 @@ fn decision(id: u128, score: &str) -> CreditDecision {
     }
 }
 
-/// What the book answers to a command.
+/// Applies a command and returns its statuses.
 fn statuses(fixture: &mut World, command: &AgreementCommand) -> Vec<Status> {
     assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(command));
     let body = command.encode();
@@ -80,7 +80,7 @@ fn case_is_decided_once() {
     assert_eq!(decide(&mut fixture, &above), Status::ApprovalExceedsItsLimit);
 }
 
-/// A loan of 1,000,000 on a decision.
+/// Builds a loan of 1,000,000 based on a decision.
 fn decided_loan(decision: CreditDecision) -> DecidedLoan {
     let mut draw = opening(1_000_000);
     draw.facts.decision = decision.id;

@@ -1,5 +1,5 @@
-//! Deposits in the book against the calculation of a whole life: the same postings on the same days, however many days are closed
-//! at once, and over checkpoints.
+//! Checks deposits in the book against the whole-lifetime interest calculation. Both must produce the same
+//! postings on the same days, regardless of checkpoints and of how many days are closed at once.
 
 mod certificates;
 mod scenarios;
@@ -34,9 +34,9 @@ struct Bank {
     transfers: u128,
     charges: Charges,
     dormant_after: u16,
-    /// How many accounts a chunk of a day-end looks at; zero is as many as it can.
+    /// The number of accounts per day-end chunk. Zero means the maximum.
     chunk: u32,
-    /// Of all checkpoints so far: each brings only what has changed.
+    /// The pages accumulated from all checkpoints so far, each of which is incremental.
     pages: BTreeMap<(u16, u32), Vec<u8>>,
 }
 
@@ -49,12 +49,12 @@ fn date(day: Day) -> BusinessDate {
 }
 
 impl Bank {
-    /// With a cash account and one that can become a deposit.
+    /// Creates a bank with a cash account and an account that can become a deposit.
     fn new() -> Self {
         Self::with_behaviour(Behaviour::NEWEST)
     }
 
-    /// By the rules of a version.
+    /// Creates a bank with the given behaviour version.
     fn with_behaviour(version: Behaviour) -> Self {
         let mut book = Book::new();
         book.behave(version);
@@ -96,7 +96,7 @@ impl Bank {
         self.deposit(&AgreementCommand::Orders(vec![operation]))
     }
 
-    /// Agrees on something on the bank's day.
+    /// Applies an agreement operation on the business date.
     fn apply_agreement(&mut self, account_id: AccountId, action: AgreementAction) -> Status {
         let operation = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
         self.deposit(&AgreementCommand::Orders(vec![operation]))
@@ -106,7 +106,7 @@ impl Bank {
         self.apply_agreement(SAVINGS, AgreementAction::CloseDeposit)
     }
 
-    /// Pays in, or out.
+    /// Deposits an amount, or withdraws it if negative.
     fn pay(&mut self, amount: i128) {
         assert_eq!(self.try_to_pay(SAVINGS, amount), "created");
     }
@@ -132,7 +132,7 @@ impl Bank {
         outcomes[0].status.name()
     }
 
-    /// Takes back a payment that brought the deposit an amount, or took it.
+    /// Reverses a payment that credited or debited the deposit by `amount`.
     fn reverse(&mut self, payment: u128, amount: i128) {
         let (debit, credit) = if amount > 0 { (SAVINGS, CASH) } else { (CASH, SAVINGS) };
         let transfer = Transfer {
@@ -146,7 +146,7 @@ impl Bank {
         assert_eq!(self.send(transfer), "created");
     }
 
-    /// Closes all days before this one.
+    /// Runs day-end for all days before `today`.
     fn advance_to(&mut self, today: Day) {
         let through = date(today.plus_days(-1).unwrap());
         loop {
@@ -160,7 +160,7 @@ impl Bank {
         }
     }
 
-    /// Interest less tax, of all that was posted since the deposit was opened.
+    /// Returns the interest and tax posted since the deposit was opened.
     fn earned(&self) -> (i128, i128) {
         self.book.deposit(SAVINGS).map_or((0, 0), |deposit| (deposit.interest, deposit.tax))
     }
@@ -172,7 +172,7 @@ impl Bank {
         signed(account.credits_posted) - signed(account.debits_posted)
     }
 
-    /// The same book from its checkpoint.
+    /// Checkpoints the book and restores it.
     fn restored(mut self) -> Self {
         let frozen = self.book.freeze();
         let mut pages = frozen.pages;
@@ -196,7 +196,7 @@ fn deposit_state_bytes(book: &Book) -> Vec<u8> {
     bytes
 }
 
-/// Everything earns nothing.
+/// Returns a tier with a zero rate for any balance.
 fn zero_tier() -> Tier {
     Tier { above: Money::ZERO, annual_rate: AnnualRate::ZERO }
 }
@@ -209,7 +209,7 @@ fn terms(every: PostingEvery, compounding: Compounding) -> DepositTerms {
     }
 }
 
-/// What a whole life says, up to the postings that are booked before a day.
+/// Returns the interest and tax that the whole-lifetime calculation books before a date.
 fn expected(terms: &DepositTerms, opened_on: Day, movements: &[(Day, i128)], before: Day) -> (i128, i128) {
     let movements =
         movements.iter().map(|(on, amount)| Movement { on: *on, amount: *amount, booked_on: None });
@@ -261,7 +261,8 @@ proptest! {
         let role = |role| bank.balance(deposit_control_account(5, role));
         let (expense, accrued) = (role(DepositRole::InterestExpense), role(DepositRole::InterestPayable));
         prop_assert_eq!((-expense - accrued, role(DepositRole::TaxPayable)), bank.earned());
-        // Nothing was paid since the last day was closed, so what is shown is what was accrued, but for what compounds.
+        // No payment was made since the last day-end, so the reported accrual equals the posted one, except
+        // for compounding.
         let reported = bank.book.deposit(SAVINGS).unwrap().accrued;
         prop_assert!((accrued - reported).abs() <= 1 + reported / 50, "{} is accrued, {} is shown", accrued, reported);
         prop_assert_eq!(bank.close(), Status::Created);
@@ -283,7 +284,8 @@ fn multi_day_close_matches_daily_close() {
         }
         (bank.earned(), bank.balance(SAVINGS))
     };
-    // 10,000.00 at 3.65 % is 1.00 a day: 90.00, 91.82, 93.67 and 94.53 with what the quarters before added.
+    // 10,000.00 at 3.65 % earns 1.00 a day. With compounding, the quarters earn 90.00, 91.82, 93.67 and
+    // 94.53.
     assert_eq!(run(1), ((37_002, 0), 1_037_002));
     assert_eq!(run(90), run(1));
     assert_eq!(run(365), run(1));
@@ -313,7 +315,7 @@ fn accrued_interest_appears_in_general_ledger() {
     bank.advance_to(day("2026-01-11"));
     // Interest expense, income, tax, interest payable and receivable: 10,000.00 at 3.65 % for ten days.
     assert_eq!(ledger(&bank), [-1_000, 0, 0, 1_000, 0, 0]);
-    // A new rate from a day on, and from another with a tier that begins higher: seen by savings at once.
+    // Two rate changes, the second with a higher tier threshold. Savings accounts pick them up immediately.
     let doubled = DepositTerms { changes: vec![change("2026-01-21", "7.3", 0)], ..savings.clone() };
     assert_eq!(bank.put(&doubled), Status::Created);
     bank.advance_to(day("2026-01-31"));
@@ -354,7 +356,7 @@ fn account_is_charged_its_product_fees() {
     bank.pay(10_000);
     (0..3).for_each(|_| bank.pay(-100));
     bank.advance_to(day("2026-02-01"));
-    // Opened, a month, and two payments beyond the free one.
+    // The opening fee, one monthly fee, and two payments beyond the free one.
     assert_eq!(bank.balance(SAVINGS), 9_700 - 500 - 100 - 40);
     bank.pay(-9_000);
     bank.advance_to(day("2026-03-01"));
@@ -376,7 +378,8 @@ fn closing_mid_period_settles_like_period_end() {
         tiers: DepositTerms::simple(AnnualRate::parse("36.5").unwrap()).tiers,
     };
     let higher_rate = DepositTerms { changes: vec![higher_rate], ..plain.clone() };
-    // 31 days at 3.65 % are 31.00, ten more at 36.5 % are 100.00; two months cost 2.00, and three payments the 0.20 of one.
+    // 31 days at 3.65 % earn 31.00, and ten more at 36.5 % earn 100.00. Two months cost 2.00, and three
+    // payments cost 0.20, the fee for one.
     for (version, interest, fees) in [(Behaviour::THIRD, 4_100, 0), (Behaviour::FOURTH, 13_100, 220)] {
         let mut bank = Bank { charges, ..Bank::with_behaviour(version) };
         assert_eq!(bank.put(&plain), Status::Created);
@@ -393,7 +396,7 @@ fn closing_mid_period_settles_like_period_end() {
         let accrued = [DepositRole::InterestPayable, DepositRole::FeeIncome];
         assert_eq!(accrued.map(|role| bank.balance(deposit_control_account(5, role))), [0, fees]);
     }
-    // An account that is closed on its first day, or at the beginning of a month, pays nothing for it.
+    // An account that is closed on its first day, or at the start of a month, pays no fee for that month.
     let mut bank = Bank { charges, ..Bank::new() };
     assert_eq!(bank.put(&plain), Status::Created);
     assert_eq!(bank.open(day("2026-01-02"), false), Status::Created);
@@ -432,7 +435,8 @@ fn half_month_earns_on_its_lowest_balance() {
     // 1 % for the second half of January, and for each half of February.
     assert_eq!(earned(Behaviour::FOURTH, Booked::LastDay, 0), 10_000 + 10_100 + 10_100);
     assert_eq!(earned(Behaviour::FOURTH, Booked::NextDay, 0), 10_000 + 10_000 + 10_100);
-    // What comes on the 3rd would earn from the 16th on, what goes on the 10th costs from the 1st on.
+    // A deposit on the 3rd would earn from the 16th, but a withdrawal on the 10th reduces the balance from
+    // the 1st.
     assert_eq!(earned(Behaviour::FOURTH, Booked::LastDay, 500_000), 10_000 + 5_100 + 10_100);
     assert_eq!(earned(Behaviour::THIRD, Booked::LastDay, 500_000), 10_000 + 10_100 + 10_100);
     assert_eq!(earned(Behaviour::THIRD, Booked::NextDay, 0), 10_000 + 10_100);
@@ -463,11 +467,13 @@ fn overdraft_is_charged_daily_and_covers_fees() {
     bank.advance_to(day("2026-03-05"));
     bank.pay(1);
     bank.advance_to(day("2026-04-01"));
-    // Three months; five days of January, as much as February can cost, four days of March.
+    // Three monthly fees, then overdraft fees for five days of January, the monthly cap for February, and
+    // four days of March.
     assert_eq!(bank.balance(SAVINGS), -10_000 - 1_500 - 500 - 1_200 - 400);
 }
 
-/// Two accounts of one customer whose money moves by chance, with a sweep between them. Gives what the books hold in the end.
+/// Makes random payments on two accounts of one customer with a sweep between them. Returns the final deposit
+/// state and balances.
 fn run_sweep_scenario(chunk: u32, is_restored: bool) -> (Vec<u8>, [i128; 2]) {
     let mut bank = Bank { chunk, dormant_after: 1, ..Bank::new() };
     assert_eq!(bank.put(&terms(PostingEvery::Month, Compounding::WhenPosted)), Status::Created);
@@ -495,7 +501,7 @@ fn run_sweep_scenario(chunk: u32, is_restored: bool) -> (Vec<u8>, [i128; 2]) {
         }
         bank.advance_to(today);
         let [savings, reserve] = [SAVINGS, RESERVE].map(|id| bank.balance(id));
-        // Interest is posted behind the sweeps of a day.
+        // Interest is posted after the day's sweeps.
         assert!(savings <= 5_100, "{savings} on {today}");
         assert!(savings >= 1_000 || reserve <= 100, "{savings} and {reserve} on {today}");
     }
@@ -524,7 +530,7 @@ fn dormant_account_rejects_debits_until_reactivated() {
     bank.pay(1_000_000);
     bank.advance_to(day("2026-02-10"));
     bank.pay(-1);
-    // Interest is posted each month and moves nothing of his own.
+    // Monthly interest postings do not count as customer activity.
     let mut bank = bank.restored();
     bank.advance_to(day("2026-05-09"));
     let since = |bank: &Bank| bank.book.deposit(SAVINGS).unwrap().dormant_since;
@@ -550,7 +556,7 @@ fn transfer_earns_from_its_value_date() {
     };
     let start_bank = |dates: &[&str]| {
         let mut bank = Bank::new();
-        // A rate that changes later keeps each sum's interest its own.
+        // A later rate change keeps interest linear in each amount.
         let terms = terms(PostingEvery::Month, Compounding::WhenPosted);
         let later = RateChange { on: day("2027-01-01"), tiers: terms.tiers.clone() };
         bank.put(&DepositTerms { changes: vec![later], ..terms });
@@ -561,7 +567,7 @@ fn transfer_earns_from_its_value_date() {
         }
         bank
     };
-    // 10,000.00 more, booked on 21 January, count from the 11th: ten days at 1.00.
+    // Another 10,000.00 is booked on 21 January and valued on the 11th, which adds ten days at 1.00.
     let mut bank = start_bank(&["2026-01-21"]);
     bank.pay(1_000_000);
     assert_eq!(value(&mut bank, 2, "2026-01-11"), Status::Created);
@@ -569,10 +575,11 @@ fn transfer_earns_from_its_value_date() {
     let mut bank = bank.restored();
     bank.advance_to(day("2026-02-01"));
     assert_eq!(bank.earned().0, 3_100 + 1_100 + 1_000);
-    // Another day holds instead; January is posted, so the difference is posted at once.
+    // A new value date replaces the old one. January is already posted, so the difference is posted
+    // immediately.
     assert_eq!(value(&mut bank, 2, "2026-01-16"), Status::Created);
     assert_eq!(bank.earned().0, 3_100 + 1_100 + 500);
-    // A wrong entry of January is taken back in February, as if it had never been.
+    // An erroneous January entry is reversed in February, as if it had never been made.
     let mut bank = start_bank(&["2026-01-11"]);
     bank.pay(500_000);
     bank.advance_to(day("2026-02-11"));
@@ -609,7 +616,8 @@ fn each_rejection_has_a_specific_status() {
 fn reversed_payment_is_not_charged() {
     let current = terms(PostingEvery::Month, Compounding::WhenPosted);
     let quarterly = terms(PostingEvery::Quarter, Compounding::WhenPosted);
-    // Three payments in January, of which one is free, and none later; two of them are taken back on a day. What they have cost by April.
+    // Three payments in January, one of them free, and none later. Two are reversed on the given date. Check
+    // their cost by April.
     for (terms, reversed_on, cost) in [
         (&current, "2026-01-31", 0),
         (&current, "2026-02-01", 0),
@@ -650,7 +658,7 @@ fn payment_fees_apply_from_the_product_change() {
     assert_eq!(bank.balance(SAVINGS), before + bank.earned().0 - earned - 2 * 50);
 }
 
-/// What a book keeps in mind of a day's payments is no part of it.
+/// The in-memory cache of a day's payments is not part of the book's state.
 #[test]
 fn restart_between_payments_does_not_change_state() {
     let run_scenario = |restarts: bool| {
@@ -667,7 +675,7 @@ fn restart_between_payments_does_not_change_state() {
                 }
             }
         }
-        // All pages of a book that has just been opened are new.
+        // All pages of a newly restored book are dirty.
         bank.restored().restored().pages
     };
     assert_eq!(run_scenario(false), run_scenario(true));

@@ -1,5 +1,5 @@
-//! What an early settlement bills when part of the interest was paid before, and that instalments keep what was paid of them
-//! when the schedule changes.
+//! Tests what an early settlement bills when part of the interest is already paid, and that instalments keep
+//! their paid amounts when the schedule changes.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -42,8 +42,8 @@ fn prepaid_interest_counts_towards_settlement() {
 
 #[test]
 fn instalment_keeps_paid_amount_when_schedule_changes() {
-    // 605,000 stay owed, and 146,900 of the last instalment are paid already: what the new plan gives it less than that,
-    // the last open ones owe less.
+    // 605,000 remains outstanding, and 146,900 of the last instalment is already paid. If the new schedule
+    // assigns it less than that, the last open instalments are reduced by the difference.
     for (prepayment, expected) in [
         (Prepayment::ShortenTerm, [395_000, 200_000, 200_000, 58_100, 0, 146_900]),
         (Prepayment::SmallerInstalments, [395_000, 121_000, 121_000, 121_000, 95_100, 146_900]),

@@ -1,7 +1,8 @@
-//! Loans of which others bear a part: the bank's income is its own part alone, a funder bears what he lent, and what he is owed or
-//! owes is settled by money.
+//! Tests of co-funded loans. The bank recognises income only on its own share, a funder risks only what they
+//! lent, and balances with a funder are settled by transfers.
 //!
-//! All amounts follow from 10,000.00 at 0.05 % a day, of which a funder has half: 5.00 a day, 2.50 of it the bank's.
+//! All amounts derive from 10,000.00 at 0.05 % a day, half of it from a funder. That is 5.00 a day, of which
+//! 2.50 is the bank's.
 
 use crate::world;
 
@@ -25,7 +26,7 @@ fn funded(behaviour: Behaviour) -> World {
     fixture
 }
 
-/// What a client's transfer between two accounts comes to.
+/// Posts a client transfer between two accounts and returns its status.
 fn pay(fixture: &mut World, (debit, credit): (AccountId, AccountId), amount: u128) -> CreateTransferStatus {
     fixture.next_id += 1;
     fixture.clock += 1;
@@ -71,7 +72,7 @@ fn funder_loses_principal_but_not_unpaid_interest() {
     assert_eq!(fixture.apply_action("2018-10-11", LoanAction::WriteOff), LoanStatus::Created);
     assert_eq!(fixture.control_balance(FUNDER), 500_000);
     assert_eq!(fixture.control_balance(Role::WrittenOff), 500_000 + 7_500, "our half, and the interest that was ours");
-    // All of it comes back: each has what is his.
+    // Everything is recovered, and each party gets its share.
     fixture.fund_anna(15_000);
     let recover = LoanAction::Recover { account_id: AccountId::ZERO, amount: Amount::new(1_015_000) };
     assert_eq!(fixture.apply_action("2018-10-11", recover), LoanStatus::Created);
@@ -95,7 +96,7 @@ fn funder_balance_is_settled_by_transfers() {
     assert_eq!(fixture.apply_action("2018-09-21", settle), LoanStatus::Created);
     assert_eq!(fixture.control_balance(FUNDER), -502_500);
     assert_eq!(pay(&mut fixture, (funder, CASH), 502_500), CreateTransferStatus::Created);
-    // The audit and a checkpoint know of it.
+    // The audit and checkpoints account for the settlement.
     fixture.day_end("2018-09-30");
     for role in Role::ALL.iter().filter(|role| **role != Role::InterestIncome) {
         assert_eq!(fixture.control_balance(*role), 0, "{}: nothing is left standing once all is paid", role.name());
@@ -118,6 +119,6 @@ fn existing_loans_use_new_sharing_rule_from_next_day() {
     assert_eq!(fixture.book.loans().audit(fixture.book.accounts()), Vec::<String>::new());
     fixture.day_end("2018-10-11");
     assert_eq!(fixture.control_balance(Role::InterestReceivable), 7_500);
-    // And a day of 8,000.00, which are not due yet.
+    // Plus one day's interest on the 8,000.00 that is not yet due.
     assert_eq!(fixture.control_balance(Role::InterestIncome), -7_500 - 200);
 }

@@ -1,4 +1,4 @@
-//! The audit finds borrowers whose loans are not on one list.
+//! Tests that the audit detects a borrower whose loans are not on a single list.
 
 use crate::world::{World, date, microloan, opening};
 use fen_book::loan::order::{LoanAction, LoanOrder};

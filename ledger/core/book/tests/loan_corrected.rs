@@ -1,4 +1,5 @@
-//! Rules that were corrected after the first release: the new way for loans made since, the old one for those before.
+//! Rules that were corrected after the first release. Newer loans use the corrected rule, and older loans
+//! keep the original.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -26,7 +27,7 @@ fn world(product: &Product, behaviour: Behaviour) -> World {
     world
 }
 
-/// A draw of a loan over three months, all draws spread over the whole term.
+/// A draw on a three-month loan whose draws are all spread over the whole term.
 fn whole_term(amount: u128, rate: Rate) -> LoanAction {
     let terms = SpecifiedTerms {
         rate: Some(rate),
@@ -59,7 +60,8 @@ fn later_draw_keeps_past_instalments_unchanged() {
 }
 
 proptest! {
-    /// Whatever the terms, a draw changes nothing that was due by its day, and all principal comes back.
+    /// For any terms, a draw changes nothing that was due by its date, and all principal is scheduled for
+    /// repayment.
     #[test]
     fn later_draw_changes_only_future_instalments(
         first in 50_000_u128..10_000_000,
@@ -76,7 +78,7 @@ proptest! {
         let start = Day::parse("2026-01-01").unwrap();
         let on = start.plus_days(day).unwrap();
         prop_assert_eq!(world.apply_action("2026-01-01", whole_term(first, rate)), LoanStatus::Created);
-        // Each instalment is paid on its day.
+        // Pay each instalment on its due date.
         for due in ["2026-02-01", "2026-03-01", "2026-04-01"] {
             if Day::parse(due).unwrap() <= on {
                 world.day_end(&Day::parse(due).unwrap().plus_days(-1).unwrap().to_string());
@@ -100,7 +102,7 @@ proptest! {
     }
 }
 
-/// Lent in January, late since February, spread anew in June.
+/// A loan disbursed in January, overdue since February and restructured in June.
 fn restructured(product: &Product, behaviour: Behaviour) -> World {
     let mut world = world(product, behaviour);
     assert_eq!(world.lend("2026-01-01", 1_000_000), LoanStatus::Created);
@@ -113,7 +115,7 @@ fn restructured(product: &Product, behaviour: Behaviour) -> World {
     world
 }
 
-/// Pays what is due on the first of each month up to one, and closes the day before it.
+/// Pays the amount due on the first of each month through `last`, closing the previous day each time.
 fn pay_until(world: &mut World, last: &str) {
     let mut due = Day::parse("2026-07-01").unwrap();
     while due.to_string().as_str() <= last {
@@ -180,7 +182,8 @@ fn arrears_restart_observation_and_product_can_override_it() {
     assert_eq!(world.view().overdue.total().get(), 0);
     assert_eq!(world.view().watched_until, Day::parse("2027-07-11"), "a year from the last late day");
 
-    // Since the fifth rules it begins with the next repayment date, and lasts to the end of the second at least.
+    // Since behaviour version 5, observation starts on the next repayment date and lasts at least through the
+    // second one.
     let mut world = restructured(&microloan(), Behaviour::FIFTH);
     assert_eq!(world.view().watched_until, Day::parse("2027-07-01"));
     world.day_end("2026-07-10");
@@ -225,7 +228,8 @@ fn payment_after_closure_is_a_refundable_overpayment() {
     assert_eq!(old.repay("2026-01-01", 5_000), LoanStatus::LoanClosed);
 }
 
-/// 10,000.00 at 0.05 % a day over five months, of which 4,000.00 come back on the very day, for instalments to come.
+/// 10,000.00 at 0.05 % per day over five months, of which 4,000.00 is repaid on the same day towards future
+/// instalments.
 #[test]
 fn early_settlement_refunds_prepaid_interest() {
     for (behaviour, is_refunded) in [(Behaviour::FIFTH, true), (Behaviour::FOURTH, false)] {
@@ -245,7 +249,7 @@ fn early_settlement_refunds_prepaid_interest() {
     }
 }
 
-/// 0.05 % a day of 10,000.00 are 5.00. From 1 January to 10 February there are 40 days.
+/// 0.05 % per day on 10,000.00 is 5.00. There are 40 days from 1 January to 10 February.
 #[test]
 fn restructuring_day_accrues_interest_once() {
     for (behaviour, days) in [(Behaviour::FIFTH, 40), (Behaviour::FOURTH, 41)] {
@@ -311,7 +315,7 @@ fn nothing_is_billed_on_a_loan_that_was_written_off() {
     world.day_end("2026-06-30");
     assert_eq!([Role::FeeReceivable, Role::FeeIncome].map(|role| world.control_balance(role)), [0, 0]);
     assert_eq!(world.view().outstanding.total(), Money::ZERO);
-    // The first recovery rests on the write-off.
+    // The first recovery depends on the write-off.
     let reversal = LoanAction::Reverse { event_id: write_off };
     assert_eq!(world.apply_action("2026-07-01", reversal), LoanStatus::LaterEventsRestOnIt);
 }
@@ -320,13 +324,13 @@ fn prepay(amount: Money) -> LoanAction {
     LoanAction::Prepay { account_id: AccountId::ZERO, amount: amount.to_amount() }
 }
 
-/// What Anna has: her account, what is owed to her on the loan, less what settles it.
+/// Returns Anna's net worth: her account balance plus any overpayment on the loan, minus the payoff amount.
 fn net_worth(world: &World) -> i128 {
     let view = world.view();
     view.overpaid.get() - view.payoff.get() - world.debit_balance(ANNA)
 }
 
-/// 10,000.00 at 0.05 % a day are 5.00 a day: 85.00 for the 17 days until they come back.
+/// 10,000.00 at 0.05 % per day accrues 5.00 per day, or 85.00 for the 17 days until repayment.
 #[test]
 fn settled_bullet_stops_accruing() {
     let terms = SpecifiedTerms { amortisation: Some(Amortisation::Bullet), ..microloan().terms };
@@ -348,7 +352,7 @@ fn settled_bullet_stops_accruing() {
     }
 }
 
-/// On the tenth day after the payout, 10,000.00 and 50.00 of interest are owed.
+/// Ten days after disbursement, the borrower owes 10,000.00 plus 50.00 of interest.
 #[test]
 fn overpayment_is_not_charged_future_interest() {
     for (behaviour, is_settled) in [(Behaviour::FIFTH, true), (Behaviour::FOURTH, false)] {
@@ -380,7 +384,8 @@ fn a_draw_on_an_overpaid_loan_costs_nothing_on_its_day() {
     }
 }
 
-/// On 1 February an instalment of 2,000.00 is due, with 31 days' interest on 10,000.00. Once it is paid, the day bears 4.00.
+/// On 1 February, an instalment of 2,000.00 is due with 31 days' interest on 10,000.00. Once it is paid, that
+/// day accrues 4.00.
 #[test]
 fn due_principal_accrues_nothing_on_settlement_day() {
     let product = Product {
@@ -437,7 +442,8 @@ fn bullet_term_change_matches_loan_opened_with_that_term() {
     assert_eq!(by_month.iter().map(|row| row.1.interest).collect::<Vec<_>>(), [Money::new(80_000)]);
 }
 
-/// Half of 10,000.00 comes back after 90 days, with 450.00 of interest; the other half bears 2.50 on each of the 153 days until 1 September.
+/// Half of 10,000.00 is repaid after 90 days, with 450.00 of interest. The other half accrues 2.50 per day
+/// for the 153 days until 1 September.
 #[test]
 fn prepaid_bullet_with_new_term_accrues_on_the_remainder() {
     let terms = SpecifiedTerms { amortisation: Some(Amortisation::Bullet), ..microloan().terms };
@@ -457,7 +463,7 @@ fn prepaid_bullet_with_new_term_accrues_on_the_remainder() {
     assert_eq!((last.due.principal, last.due.interest), (Money::new(500_000), Money::new(38_250)));
 }
 
-/// Others bear 25.01 of the interest of 10,000.00 over five months, and 30.00 for each borrower at most.
+/// The subsidy covers 25.01 of the interest on 10,000.00 over five months, capped at 30.00 per borrower.
 #[test]
 fn loan_reserves_only_the_subsidy_it_uses() {
     let subsidy = Subsidy {

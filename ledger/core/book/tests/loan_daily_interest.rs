@@ -1,5 +1,7 @@
-//! Each day bears interest once, on what is owed on it. 10,000.00 at 0.05 % a day are 5.00 a day; the loans are paid out on 1 January, and run for
-//! the 151 days until 1 June. Loans of earlier rules keep their figures. Random lives of the kind: `ledger/testing/model/accountant/by_day.py`.
+//! Each day accrues interest exactly once, on that day's balance. 10,000.00 at 0.05 % per day accrues 5.00
+//! per day. The loans are disbursed on 1 January and run for 151 days, until 1 June. Loans under earlier
+//! behaviour versions keep their amounts. For randomized scenarios, see
+//! `ledger/testing/model/accountant/by_day.py`.
 
 use crate::world::{World, date, microloan, percent};
 use fen_book::loan::contract::{InterestOn, Prepayment};
@@ -14,7 +16,8 @@ fn bullet(interest_on: InterestOn) -> Product {
     Product { terms, interest_on, ..microloan() }
 }
 
-/// What settles the loan on the day after `through`, where something has happened on 11 January: by today's rules, and by the ones before.
+/// Applies `operations` on 11 January and returns the payoff amount on the day after `through`, under the
+/// current and the previous behaviour version.
 fn payoffs(product: &Product, operations: &[LoanAction], through: &str) -> [i128; 2] {
     [Behaviour::FIFTH, Behaviour::FOURTH].map(|behaviour| {
         let mut world = World::new(product);
@@ -37,7 +40,8 @@ fn prepay(amount: u128) -> LoanAction {
     LoanAction::Prepay { account_id: AccountId::ZERO, amount: Amount::new(amount) }
 }
 
-/// 50.00 of interest and 4,000.00 come back; 6,000.00 bear 3.00 on each of 141 days.
+/// The repayment covers 50.00 of interest and 4,000.00 of principal. The remaining 6,000.00 accrues 3.00 per
+/// day for 141 days.
 #[test]
 fn partly_repaid_bullet_accrues_on_the_remainder() {
     let payoffs = payoffs(&bullet(InterestOn::Balance), &[repay(405_000)], "2026-05-31");
@@ -58,20 +62,21 @@ fn extended_bullet_accrues_until_the_new_due_date() {
     assert_eq!(payoffs(&bullet(InterestOn::Schedule), &[later], "2026-06-10"), [1_080_500, 1_075_500]);
 }
 
-/// 755.00 of interest, then ten days at one and a half times the rate.
+/// 755.00 of interest, then ten days at 1.5 times the rate.
 #[test]
 fn full_penalty_rate_applies_after_the_last_instalment() {
     assert_eq!(payoffs(&bullet(InterestOn::Balance), &[], "2026-06-10"), [1_083_000, 1_078_000]);
 }
 
-/// After twenty days 100.00 of interest have run, of which 30.00 were paid.
+/// After twenty days, 100.00 of interest has accrued, of which 30.00 was paid.
 #[test]
 fn prepayment_below_accrued_interest_is_not_billed_again() {
     let product = Product { prepayment: Prepayment::SmallerInstalments, ..microloan() };
     assert_eq!(payoffs(&product, &[prepay(3_000)], "2026-01-20"), [1_007_000, 1_010_000]);
 }
 
-/// The repayment takes 50.00 of interest and 1,000.00, the prepayment 3,000.00; the rest bears 3.00 on each of ten days.
+/// The repayment covers 50.00 of interest and 1,000.00 of principal, and the prepayment another 3,000.00. The
+/// rest accrues 3.00 per day for ten days.
 #[test]
 fn interest_paid_before_prepayment_does_not_cover_later_days() {
     let product = Product {

@@ -1,5 +1,6 @@
-//! Whatever happens to a loan, its rows add up: nothing owes less than nothing, the principal due is what was lent and
-//! credited back, and what was paid in is in the rows or in the overpaid balance.
+//! Checks that a loan's rows stay consistent under any events: no outstanding amount is negative, the
+//! principal due equals the amount lent plus the amount credited back, and every payment is in the rows or in
+//! the overpaid balance.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -127,7 +128,7 @@ fn check(state: &LoanLifecycle<'_>, paid_in: Money) {
     assert_eq!(accounted, paid_in + credited, "what was paid in and not given back is somewhere");
 }
 
-/// How many cases a run has: a few, or as many as `PROPTEST_CASES` says.
+/// Returns the number of cases to run: `PROPTEST_CASES` if set, otherwise a small default.
 fn cases() -> u32 {
     std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok()).unwrap_or(40)
 }
@@ -143,7 +144,7 @@ proptest! {
             let sequence = u64::try_from(events.len()).unwrap();
             let event = Event { id: u128::from(sequence) + 1, effective_on: day(after), sequence, kind };
             events.push(event);
-            // What can't be is refused, as the book would.
+            // Drop an invalid event, as the book would reject it.
             if LoanLifecycle::fold(&contract, &events, day(300)).is_err() {
                 events.pop();
                 continue;

@@ -1,4 +1,4 @@
-//! What a loan event may take from an account, and what the account must take: its limits hold as for any transfer.
+//! Loan events respect an account's debit and credit limits, like any other transfer.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 

@@ -1,4 +1,4 @@
-//! Products: what their bands mean, and what they are as bytes.
+//! Loan products: the meaning of their bands, and their binary encoding.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -34,7 +34,7 @@ fn rate_band_applies_to_annual_and_daily_rates() {
         (Rate::annual(percent("24")), LoanStatus::Created),
         (Rate::annual(percent("24.01")), LoanStatus::RateOutsideProduct),
         (Rate::daily(percent("12")), LoanStatus::RateOutsideProduct),
-        // 24 % over 365 days, and the next figure above it.
+        // 24 % divided by 365 days, and the next value above it.
         (Rate::daily(Percent::new(24, 365).unwrap()), LoanStatus::Created),
         (Rate::daily(percent("0.0657534246576")), LoanStatus::RateOutsideProduct),
         (Rate::daily(percent("0.01")), LoanStatus::RateOutsideProduct),
@@ -63,7 +63,8 @@ fn instalment_count_must_be_within_the_product_band() {
     }
 }
 
-/// Loans that run as most do are kept in few bytes; one that asks for more is folded from its events each time.
+/// Typical loans are stored in a compact form. A loan with extra features is folded from its events each
+/// time.
 #[test]
 fn loan_with_extra_features_is_folded() {
     let days_off = Holidays { days_off: vec![Day::parse("2026-10-01").unwrap()], ..Holidays::default() };

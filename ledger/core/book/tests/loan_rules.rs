@@ -1,4 +1,4 @@
-//! What a product adds to the life of a loan: fees, days off, third parties, spreading anew, sale.
+//! Product features in a loan's lifecycle: fees, non-business days, third parties, restructuring and sale.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -165,7 +165,7 @@ fn debt_is_reamortised_or_restructured_with_a_new_period() {
         .iter()
         .map(|row| (row.due_on.to_string(), row.due.principal.get(), row.due.interest.get()))
         .collect();
-    // 20 days of 0.05 % on everything, then 31 and 31 days on two thirds and one third.
+    // 20 days at 0.05 % on the full principal, then 31 days on two thirds and 31 days on one third.
     let expected =
         [("2018-12-11", 333_333, 10_000), ("2019-01-11", 333_333, 10_333), ("2019-02-11", 333_334, 5_167)];
     assert_eq!(actual, expected.map(|(due, principal, interest)| (due.to_owned(), principal, interest)));
@@ -381,7 +381,7 @@ fn subsidy_reduces_interest_up_to_the_borrower_cap() {
     };
     let mut world = World::new(&Product { subsidy: Some(subsidy), ..microloan() });
     world.lend("2018-09-11", 1_000_000);
-    // 1 of 18.25 points a year: 15,000 / 18.25 = 821.9 and so on, 2,504 in all; 2,000 is the most.
+    // 1 of 18.25 points per year: 15,000 / 18.25 = 821.9, and so on, for a total of 2,504. The cap is 2,000.
     let subsidised: Vec<i128> = world.view().rows.iter().map(|row| row.subsidised.get()).collect();
     assert_eq!(subsidised, [821, 679, 493, 7, 0]);
     world.day_end("2018-10-10");

@@ -1,5 +1,5 @@
-//! Loans in the book: what each event posts, what is refused in which order, and that loans and control accounts agree
-//! after every command.
+//! Tests loans in the book: the postings of each event, the order of rejections, and that loans and control
+//! accounts agree after every command.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 

@@ -1,4 +1,4 @@
-//! Limits, opening balances, receipts, and the end of a whole chain.
+//! Tests limits, opening balances, receipts, and the resolution of an entire chain.
 
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, Book, ChainEnd, ChainOutcome, Code,
@@ -39,7 +39,7 @@ fn open(book: &mut Book, openings: &[AccountOpening]) -> Vec<OpeningStatus> {
     outcomes.iter().map(|outcome| outcome.status).collect()
 }
 
-/// Anna's account, with 50 on it and an overdraft of 30.
+/// Returns the opening of Anna's account, with a balance of 50 and an overdraft limit of 30.
 fn anna_opening() -> AccountOpening {
     AccountOpening {
         account: account(2, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS),
@@ -51,7 +51,7 @@ fn anna_opening() -> AccountOpening {
     }
 }
 
-/// The bank's cash, and Anna's account.
+/// Returns a book with the bank's cash account and Anna's account.
 fn book_with_anna() -> Book {
     book_with_anna_at_version(Behaviour::FIRST)
 }
@@ -84,7 +84,7 @@ fn retried_opening_must_match_the_original() {
         (AccountOpening { opening_debit: amount(50), ..base }, ExistsWithDifferentOpeningBalance),
         (AccountOpening { transfer_id: TransferId::new(101), ..base }, ExistsWithDifferentOpeningBalance),
         (AccountOpening { contra_account_id: AccountId::new(9), ..base }, ExistsWithDifferentOpeningBalance),
-        // What is not asked for is not compared.
+        // Omitted fields are not compared.
         (AccountOpening { limit: zero, opening_credit: zero, ..base }, Exists),
     ];
     let mut book = book_with_anna_at_version(Behaviour::FIFTH);
@@ -93,7 +93,7 @@ fn retried_opening_must_match_the_original() {
         assert_eq!(open(&mut book, &[opening])[0].account, expected, "{opening:?}");
         assert_eq!(open(&mut version_4_book, &[opening])[0].account, Exists);
     }
-    // Whatever came since, an opening that is sent again is the same.
+    // A retried opening still matches, regardless of later changes to the account.
     let change = LimitChange { account_id: AccountId::new(2), limit: amount(40) };
     apply(&mut book, &Command::SetLimits(&[change]));
     assert_eq!(pay(&mut book, &[transfer(1, 80, TransferFlags::NONE)]), [CreateTransferStatus::Created]);

@@ -1,5 +1,6 @@
-//! Money leaves a customer's hands by more than transfers: by repayments, by claims that he confirms or hands over, from accounts in other
-//! currencies. Each goes by the rules of a payment; see docs/accounts.md. And what was one act goes back as one.
+//! Customers spend not only through transfers but also through repayments, claims that they confirm or
+//! assign, and accounts in other currencies. All of these follow the payment rules; see docs/accounts.md. An
+//! atomic operation can only be reversed as a whole.
 
 use crate::world;
 
@@ -32,7 +33,8 @@ fn day(text: &str) -> Day {
     Day::parse(text).unwrap()
 }
 
-/// Anna has 1,000.00 yuan and 1,000.00 dollars. She and her friend borrowed 1,000.00 each on 1 January 2026, and it is 5 February.
+/// Test fixture: Anna has 1,000.00 yuan and 1,000.00 dollars. She and her friend each borrowed 1,000.00 on 1
+/// January 2026, and the business date is 5 February.
 struct TestBank {
     book: Book,
     last_id: u128,
@@ -178,7 +180,7 @@ fn hold(amount: Amount) -> AgreementAction {
     AgreementAction::Hold { reference: 5, amount, released_by: Vec::new() }
 }
 
-/// What keeps Anna from paying her friend 1.00, and by which name.
+/// Returns each restriction that stops Anna from paying her friend 1.00, with its rejection status.
 fn restrictions() -> [(AgreementAction, &'static str); 5] {
     let rule = SpendingRule { payees: vec![SHOP], ..SpendingRule::default() };
     [
@@ -306,7 +308,7 @@ fn blocked_customer_cannot_assign_claims() {
             bank.claim(SHOP, 50, ReceivableAction::Sell { passing: part, price: Amount::new(1) }),
             expected_status
         );
-        // The bank takes back what she bought of it.
+        // The bank reverses the sale of the part that she bought from it.
         let id = reversal_id(TransferId::new(bought.id)).get();
         let reversal = Passing { id, from: ANNA, to: BANK, ..bought };
         assert_eq!(bank.claim(SHOP, 50, ReceivableAction::Sell { passing: reversal, price }), "created");
@@ -348,7 +350,7 @@ fn unposted_payment_cannot_be_reversed() {
     for payment in [rejected_payment, unknown, reserved] {
         assert_eq!(bank.send(&[reversal(&payment)]), ["takes_back_nothing"]);
     }
-    // The id is free, should the payment be made.
+    // The id stays unused, in case the payment is made later.
     assert_eq!(bank.send(&[unknown, reversal(&unknown)]), ["created"; 2]);
     assert_eq!(bank.balance(ANNA), 100_000);
 }

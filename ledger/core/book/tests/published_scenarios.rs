@@ -1,10 +1,13 @@
-//! Lives of loans as other engines have published them, retold: the terms, the events, and the tables of instalments
-//! that must come of them, to the cent. Every file in `tests/lives` is one life; `FEN_LIVES=DIR` reads another folder.
+//! Replays loan scenarios published by other engines. Each has terms, events and the expected instalment
+//! tables, which must match to the cent. Each file in `tests/lives` is one scenario. Set `FEN_LIVES=DIR` to
+//! read another directory.
 //!
-//! Known ways of Fineract that are not followed: a rate counts from the day before the one it names; a re-aged loan's arrears
-//! are mixed into its new instalments; what is late beyond the last open instalment is added to that one.
+//! Known Fineract behaviours that Fen does not follow: a rate takes effect the day before its stated date; a
+//! re-aged loan's arrears are merged into its new instalments; amounts overdue beyond the last open
+//! instalment are added to that instalment.
 //!
-//! A table's row: n, due day, principal, interest, fees, penalties | due, paid, paid early, paid late, outstanding.
+//! Table row format: n, due date, principal, interest, fees, penalties | due, paid, paid early, paid late,
+//! outstanding.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -106,7 +109,7 @@ impl Scenario {
         Self { contract, events: Vec::new() }
     }
 
-    /// Takes one line of a life.
+    /// Applies one line of a scenario.
     fn apply_line(&mut self, tokens: &[&str]) {
         match tokens[0] {
             "allocation" => {
@@ -175,7 +178,7 @@ impl Scenario {
         self.events.push(Event { id: params["id"].parse().unwrap(), effective_on: on, sequence, kind });
     }
 
-    /// The rows as of a day, as a table prints them.
+    /// Renders the rows as of a date in table format.
     fn table(&self, as_of: Day) -> String {
         let life = match LoanLifecycle::fold(&self.contract, &self.events, as_of) {
             Ok(life) => life,
@@ -203,7 +206,7 @@ fn cents(money: Money) -> String {
     format!("{}.{:02}", money.get() / 100, money.get() % 100)
 }
 
-/// A table's row with every amount to two decimals.
+/// Normalizes every amount in a table row to two decimals.
 fn normalize_row(row: &str) -> String {
     let tokens = row.split_whitespace().enumerate();
     let tokens: Vec<String> = tokens
@@ -212,7 +215,7 @@ fn normalize_row(row: &str) -> String {
     tokens.join(" ") + "\n"
 }
 
-/// Tells one life, and compares each table. Says what differs.
+/// Runs one scenario and compares each table. Returns the mismatches.
 fn check(text: &str) -> Vec<String> {
     let mut mismatches = Vec::new();
     let mut scenario: Option<Scenario> = None;

@@ -1,4 +1,5 @@
-//! Money with a purpose: what a rule lets through, and what it refuses by name.
+//! Tests restricted funds: which payments a spending rule allows, and the status with which it rejects the
+//! others.
 
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus as Status;
@@ -29,7 +30,7 @@ fn day(text: &str) -> Day {
 }
 
 impl Bank {
-    /// A fund with 1,000.00 on 2 March 2026.
+    /// Creates a bank whose fund account has 1,000.00 on 2 March 2026.
     fn new() -> Self {
         Self::of(Behaviour::NEWEST)
     }
@@ -316,7 +317,7 @@ fn customer_limits_apply_to_all_accounts() {
     let set = |bank: &mut Bank, record| bank.agree(AgreementAction::SetCustomer(Box::new(record)));
     assert_eq!(set(&mut bank, record()), Status::Created);
     assert_eq!(set(&mut bank, record()), Status::Exists);
-    // An account that is opened later is his, too, and may be overdrawn.
+    // An account opened later belongs to the same customer, and this one can be overdrawn.
     let second = AccountId::new(7 << 64 | 2);
     let (ledger, code) = (LedgerCode::new(156), Code::new(2));
     bank.apply(&Command::CreateAccounts(&[Account { id: second, ledger, code, ..Account::default() }]));
@@ -335,7 +336,7 @@ fn customer_limits_apply_to_all_accounts() {
     bank.close_through(day("2026-03-03"));
     assert_eq!(bank.pay(second, SUPPLIER, 5_501), Paid::ExceedsCustomerOwedMax, "it holds 500");
     assert_eq!(bank.pay(FUND, SUPPLIER, 5_601), Paid::ExceedsCustomerYearMax);
-    // He holds 80,000 on both; what comes in may fill them up to 150,000.
+    // The two accounts total 80,000. Incoming payments may raise that to 150,000.
     assert_eq!(bank.pay(BANK, FUND, 70_001), Paid::ExceedsCustomerBalanceMax);
     assert_eq!(bank.pay(BANK, FUND, 70_000), Paid::Created);
 

@@ -1,4 +1,5 @@
-//! Receivables in the book against a simple model: who holds how much of which claim, and what everyone has in money.
+//! Tests receivables in the book against a simple model of each account's holdings in each claim and its cash
+//! balance.
 
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
 use fen_book::agreement::status::AgreementStatus;
@@ -16,7 +17,7 @@ use std::collections::BTreeMap;
 
 const CASH: AccountId = AccountId::new(1);
 const BUYER: AccountId = AccountId::new(2);
-/// The supplier, and those to whom it passes parts on.
+/// The supplier and the firms to which it assigns parts.
 const FIRMS: [AccountId; 4] =
     [AccountId::new(11), AccountId::new(12), AccountId::new(13), AccountId::new(14)];
 const LEDGER: LedgerCode = LedgerCode::new(156);
@@ -28,14 +29,14 @@ fn day(text: &str) -> Day {
 struct Bank {
     book: Book,
     last_id: u128,
-    /// What is agreed of the claims that are confirmed next.
+    /// The late payment terms for the claims confirmed next.
     late: LateTerms,
-    /// Of the last checkpoint.
+    /// The pages of the last checkpoint.
     pages: BTreeMap<(Table, u32), Vec<u8>>,
 }
 
 impl Bank {
-    /// On 1 April 2026; firms have 1,000.00 each.
+    /// Creates a bank on 1 April 2026 in which each firm has 1,000.00.
     fn new() -> Self {
         let mut book = Book::new();
         book.behave(Behaviour::NEWEST);
@@ -128,7 +129,7 @@ impl Bank {
         holdings
     }
 
-    /// The same book from its checkpoint, which has the pages that did not change from the one before.
+    /// Restores the book from a new checkpoint, which reuses the unchanged pages of the previous one.
     fn restored(mut self) -> Self {
         let frozen = self.book.freeze();
         self.pages.retain(|(table, _), _| !Table::OF_OPEN_CHUNK.contains(table));
@@ -153,7 +154,7 @@ fn serialized_receivables(book: &Book) -> Vec<u8> {
     bytes
 }
 
-/// What the model does: money and parts by account, nothing else.
+/// The reference model: only cash and holdings by account.
 struct Model {
     money: BTreeMap<AccountId, u128>,
     parts: BTreeMap<(u128, AccountId), u128>,
@@ -197,7 +198,8 @@ proptest! {
             let claim = u128::try_from(claim).unwrap() % count + 1;
             let (from, to) = (FIRMS[from], FIRMS[to]);
             let assignment = Passing { with_recourse: number % 3 == 0, ..bank.assignment(from, to, amount) };
-            // A price of nothing is passing on; else a quarter, a half or three quarters of the amount.
+            // A price of zero means a plain assignment. Otherwise the price is a quarter, a half or three
+            // quarters of the amount.
             let price = amount * price / 4;
             let is_sale = price > 0;
             let action = if is_sale {
@@ -244,7 +246,8 @@ proptest! {
     }
 }
 
-/// Two gateways pay at once: one hears a refusal and says so first, the other one's payment has arrived.
+/// Two gateways pay concurrently. One receives a rejection and reports it first, while the other's payment
+/// succeeds.
 #[test]
 fn paid_part_is_assigned_even_if_a_rejection_was_reported_first() {
     let mut bank = Bank::new();
@@ -291,7 +294,8 @@ fn cross_shard_sale_reserves_the_part_until_paid() {
     assert_eq!(bank.submit(AccountId::ZERO, 1, settle(second.id, true)).name(), "created");
     assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[0], 30_000), (remote, 20_000)]));
 
-    // On the due day the holder here is paid at once, the one elsewhere by a payment that has an id of its own.
+    // On the due date, the local holder is paid immediately and the remote holder by a payment with its own
+    // id.
     bank.pay_in(BUYER, 50_000);
     bank.close_through(day("2026-04-30"));
     assert_eq!((bank.balance(FIRMS[0]), bank.balance(BUYER)), (130_000, 20_000));
@@ -353,7 +357,8 @@ fn late_payment_incurs_agreed_penalty_interest() {
     );
     bank.close_through(day("2026-05-09"));
     let before = FIRMS.map(|firm| bank.balance(firm));
-    // Ten days late, 5,000 pay 4,975 of the claim and 25 of interest: both are shared to the fen.
+    // Ten days late, a payment of 5,000 covers 4,975 of the claim and 25 of interest. Both are split exactly
+    // to the fen.
     bank.pay_in(BUYER, 5_000);
     bank.close_through(day("2026-05-10"));
     assert_eq!((bank.book.receivable(1).unwrap().outstanding.get(), bank.balance(BUYER)), (4_025, 0));

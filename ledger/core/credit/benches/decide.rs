@@ -1,6 +1,7 @@
-//! What a decision costs on one core: 1,200 features, 300 trees of 31 leaves, the policy, four reasons and the hashes.
+//! Benchmarks one decision on one core: 1,200 features, 300 trees of 31 leaves, the policy, four reasons and
+//! the hashes.
 //!
-//! The rows are random, so that processors cannot learn the way.
+//! The rows are random, so that the CPU's branch predictor cannot learn the paths.
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use fen_credit::sample::{SampleRng, model};

@@ -1,7 +1,8 @@
-//! From features to a decision: model, policy, reasons, and the hashes by which it can be repeated.
+//! Turns features into a decision: the model's score, the policy's outcome, the reasons, and the hashes
+//! needed to reproduce it.
 //!
-//! **Invariants.** The same policy, models, request and stop switch give the same decision, on every machine. Nothing is approved above the
-//! band's limit or above what the policy lets pass without a person.
+//! **Invariants.** The same policy, models, request and stop switch produce the same decision on every
+//! machine. No approval exceeds the band's limit or the policy's limit for automatic approval.
 
 use crate::error::FileError;
 use crate::hash::{DecisionHash, FeaturesHash, FileHash};
@@ -13,25 +14,25 @@ use crate::value::Points;
 use core::fmt;
 use fen_terms::{Money, Percent};
 
-/// Why it was decided so.
+/// The reason for a decision's outcome.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Cause {
-    /// By the band of the score.
+    /// The score band determined the outcome.
     Score,
     /// The stop switch is on.
     Stopped,
-    /// A number that the model never met in training.
+    /// A feature value that the model did not encounter in training.
     Unseen,
-    /// More is asked for than the band's limit.
+    /// The requested amount exceeds the band's limit.
     AboveLimit,
-    /// More is asked for than may be approved without a person.
+    /// The requested amount exceeds the limit for automatic approval.
     AboveAutomatic,
-    /// The model is being tried out, and has approved as much as it may.
+    /// The model is on trial and has reached its approval limit.
     Sandbox,
 }
 
 impl Cause {
-    /// As answers write it.
+    /// Returns the name used in responses.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Score => "score",
@@ -50,95 +51,101 @@ impl fmt::Display for Cause {
     }
 }
 
-/// What is to be decided.
+/// A request for a decision.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'r> {
-    /// Whose case it is: the same subject always has the same model. Without one, the features' hash is taken.
+    /// The applicant. The same subject is always assigned the same model. Defaults to the hash of the
+    /// features.
     pub subject: Option<&'r str>,
-    /// The amount that is asked for, in minor units.
+    /// The requested amount, in minor units.
     pub amount: Option<Money>,
-    /// What is known.
+    /// The applicant's features.
     pub features: &'r Features,
-    /// Nothing is to be decided without a person.
+    /// Whether all applications must be referred for manual review.
     pub is_stopped: bool,
-    /// The policy's [`Sandbox`](crate::SandboxLimits) has no room for this case, as the books say.
+    /// Whether the ledger reports that the policy's [`Sandbox`](crate::SandboxLimits) has no capacity for
+    /// this application.
     pub is_sandbox_full: bool,
-    /// The signed records that features came from.
+    /// The signed records that supplied features.
     pub shared: &'r [ConsentedRecord],
 }
 
 impl<'r> Request<'r> {
-    /// About these features, with nothing else known or in the way.
+    /// Creates a request with only these features and no restrictions.
     pub const fn new(features: &'r Features) -> Self {
         Self { subject: None, amount: None, features, is_stopped: false, is_sandbox_full: false, shared: &[] }
     }
 }
 
-/// What moved the score.
+/// A feature that influenced the score.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Reason<'d> {
-    /// The feature.
+    /// The feature's name.
     pub feature: &'d str,
-    /// Its value, as it was given.
+    /// The feature's value as supplied.
     pub value: String,
-    /// How much it moved the score (of trees: their sum, before it becomes a probability).
+    /// The feature's contribution to the score. For trees, this applies to their sum before it is converted
+    /// to a probability.
     pub points: Points,
-    /// The policy's words for it.
+    /// The policy's description of the feature.
     pub description: Option<&'d str>,
 }
 
-/// What the other model says; it decides nothing.
+/// The result of the non-deciding model, for comparison only.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ShadowResult {
-    /// The model.
+    /// The hash of the model.
     pub model: FileHash,
-    /// Its score.
+    /// The model's score.
     pub score: Points,
-    /// What its band would decide.
+    /// The outcome that its band would give.
     pub outcome: PolicyOutcome,
 }
 
-/// A decision.
+/// A credit decision.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Decision<'d> {
-    /// What is decided.
+    /// The outcome.
     pub outcome: PolicyOutcome,
-    /// Why.
+    /// The reason for the outcome.
     pub cause: Cause,
-    /// The score of the model that decided.
+    /// The score of the deciding model.
     pub score: Points,
-    /// What its scores are.
+    /// The scale of that model's scores.
     pub scale: ModelScale,
     /// The band's name.
     pub band: &'d str,
-    /// The most that is lent; a proposal where a person decides.
+    /// The maximum amount that may be lent. For a referral, this is a recommendation.
     pub limit: Option<Money>,
-    /// Per cent a year.
+    /// The interest rate in percent per year.
     pub annual_rate: Option<Percent>,
-    /// Over so many periods of the product.
+    /// The number of the product's repayment periods.
     pub periods: Option<u32>,
-    /// What moved the score most, towards what its band decides.
+    /// The features that moved the score most in the direction of its band's outcome.
     pub reasons: Vec<Reason<'d>>,
-    /// Features whose number the model never met in training.
+    /// The features whose value the model did not encounter in training.
     pub unseen: Vec<&'d str>,
-    /// The model that decided.
+    /// The hash of the deciding model.
     pub model: FileHash,
-    /// The features.
+    /// The hash of the features.
     pub features: FeaturesHash,
-    /// The policy.
+    /// The hash of the policy.
     pub policy: FileHash,
-    /// The signed records that features came from.
+    /// The signed records that supplied features.
     pub shared: Vec<ConsentedRecord>,
-    /// The other model of two.
+    /// The result of the other model, if the policy has two.
     pub shadow: Option<ShadowResult>,
 }
 
 impl Decision<'_> {
-    /// What the decision is known by: who repeats it from the same files and features gets the same hash.
+    /// Returns the hash that identifies the decision. Reproducing the decision from the same files and
+    /// features gives the same hash.
     ///
-    /// BLAKE3 over the hashes of model, features and policy; then, little endian, the score (10^-10, 8 bytes), the limit (16 bytes), the
-    /// rate's numerator and denominator (8 bytes each) and the periods (4 bytes), all zero where there are none; then the names of
-    /// outcome and cause, each followed by a zero byte; then, for each signed record, its consent (16 bytes) and its hash.
+    /// It is BLAKE3 over the following, in order. First, the hashes of the model, features and policy. Then,
+    /// in little endian, the score (units of 10^-10, 8 bytes), the limit (16 bytes), the rate's numerator and
+    /// denominator (8 bytes each) and the periods (4 bytes), each zero if absent. Then the names of the
+    /// outcome and the cause, each followed by a zero byte. Finally, the consent (16 bytes) and hash of each
+    /// signed record.
     pub fn hash(&self) -> DecisionHash {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&self.model.get()).update(&self.features.get()).update(&self.policy.get());
@@ -159,7 +166,7 @@ impl Decision<'_> {
     }
 }
 
-/// A policy with its models, ready to decide.
+/// A policy bound to its models, ready to make decisions.
 #[derive(Clone, Debug)]
 pub struct Decider {
     policy: Policy,
@@ -169,7 +176,7 @@ pub struct Decider {
 }
 
 impl Decider {
-    /// Binds a policy to its models; `model` finds one by what the policy calls it.
+    /// Binds a policy to its models. `model` loads a model by its name in the policy.
     pub fn new(
         policy: Policy,
         mut model: impl FnMut(&str) -> Result<Model, FileError>,
@@ -193,17 +200,17 @@ impl Decider {
         Ok(Decider { policy, schema, champion, challenger })
     }
 
-    /// The policy.
+    /// Returns the policy.
     pub fn policy(&self) -> &Policy {
         &self.policy
     }
 
-    /// What must be known of a case.
+    /// Returns the schema of the features that an application must supply.
     pub fn schema(&self) -> &Schema {
         &self.schema
     }
 
-    /// Decides.
+    /// Decides a request.
     pub fn decide(&self, request: &Request, scratch: &mut Scratch) -> Decision<'_> {
         let hash = request.features.hash(&self.schema);
         let subject =
@@ -285,12 +292,13 @@ impl Decider {
     }
 }
 
-/// The band of a score. The last one has no end, so there is always one.
+/// Returns the band of a score. One always exists, because the last band is unbounded.
 fn band(bands: &[Band], score: Points) -> &Band {
     &bands[bands.partition_point(|band| band.below.is_some_and(|below| below <= score))]
 }
 
-/// Which way a feature must have moved the score to speak for what was decided: up, down, or either.
+/// Returns the direction in which a feature must have moved the score to support the outcome: up, down, or
+/// either.
 fn direction(bands: &[Band], outcome: PolicyOutcome) -> Option<bool> {
     let severity = |band: Option<&Band>| band.map(|band| band.outcome.severity());
     let is_higher_worse = match severity(bands.last()).cmp(&severity(bands.first())) {
@@ -301,7 +309,8 @@ fn direction(bands: &[Band], outcome: PolicyOutcome) -> Option<bool> {
     Some(is_higher_worse != (outcome == PolicyOutcome::Approve))
 }
 
-/// Whether the challenger decides: a share of all subjects, the same ones each time.
+/// Returns whether the challenger decides for this subject. It gets a fixed share of subjects, selected
+/// deterministically.
 fn is_in_share(share: Percent, challenger: FileHash, subject: &[u8]) -> bool {
     let mut hasher = blake3::Hasher::new();
     hasher.update(&challenger.get()).update(subject);
@@ -311,7 +320,7 @@ fn is_in_share(share: Percent, challenger: FileHash, subject: &[u8]) -> bool {
 }
 
 impl Schema {
-    /// A feature's value, for people.
+    /// Formats a feature's value for display.
     pub fn format_value(&self, features: &Features, index: usize) -> String {
         let value = features.values()[index];
         match &self.features()[index].kind {

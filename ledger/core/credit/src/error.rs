@@ -1,35 +1,35 @@
-//! What is wrong with a file: the line, the field, and what to do.
+//! Errors in model and policy files, with the line, the field and a remedy.
 
 use core::fmt;
 
-/// Why a model or a policy is refused.
+/// The reason why a model or policy file is rejected.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FileError {
-    /// The line, from 1; none where the file as a whole is meant.
+    /// The 1-based line, or `None` if the error concerns the entire file.
     pub line: Option<usize>,
-    /// The field, as it is called in the file; may be empty.
+    /// The field's name in the file. May be empty.
     pub field: String,
-    /// In words, with what to do where that is known.
+    /// The error message, with a remedy if one is known.
     pub message: String,
 }
 
 impl FileError {
-    /// About the whole file.
+    /// Creates an error about the entire file.
     pub(crate) fn file(message: impl Into<String>) -> Self {
         Self { line: None, field: String::new(), message: message.into() }
     }
 
-    /// About a field.
+    /// Creates an error about a field.
     pub(crate) fn field(field: impl Into<String>, message: impl Into<String>) -> Self {
         Self { line: None, field: field.into(), message: message.into() }
     }
 
-    /// About a field in a line.
+    /// Creates an error about a field on a given line.
     pub(crate) fn at(line: usize, field: impl Into<String>, message: impl Into<String>) -> Self {
         Self { line: Some(line), field: field.into(), message: message.into() }
     }
 
-    /// What a reader of TOML found.
+    /// Converts a TOML parse error.
     pub(crate) fn toml(text: &str, error: &toml::de::Error) -> Self {
         let line =
             error.span().and_then(|span| text.get(..span.start)).map(|before| before.split('\n').count());

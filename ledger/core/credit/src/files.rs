@@ -1,4 +1,5 @@
-//! Models and policies on disk. A model may be kept under its hash, with any ending: then its name says what it must contain.
+//! Loads models and policies from disk. A model may be stored under its hash, with any extension, in which
+//! case its name verifies its content.
 
 use crate::decide::Decider;
 use crate::error::FileError;
@@ -7,7 +8,7 @@ use crate::model::{FILE_BYTES_MAX, Model};
 use crate::policy::Policy;
 use std::path::{Path, PathBuf};
 
-/// Reads a model. Where the file is named by a hash, it must have that hash.
+/// Reads a model. If the file is named after a hash, its content must have that hash.
 pub fn open_model(path: &Path) -> Result<Model, FileError> {
     let model = Model::read(&read(path)?)?;
     let expected_hash = path.file_stem().and_then(|stem| FileHash::parse(stem.to_str()?));
@@ -18,7 +19,7 @@ pub fn open_model(path: &Path) -> Result<Model, FileError> {
     Ok(model)
 }
 
-/// Reads a policy and its models, which are beside it.
+/// Reads a policy and its models, which are in the same directory.
 pub fn open_policy(path: &Path) -> Result<Decider, FileError> {
     let policy = Policy::read(&read(path)?)?;
     let directory = path.parent().unwrap_or(Path::new("")).to_owned();
@@ -34,7 +35,7 @@ pub fn open_policy(path: &Path) -> Result<Decider, FileError> {
     })
 }
 
-/// Keeps a model's file in a folder, under its hash.
+/// Stores a copy of a model file in a directory, named after its hash.
 pub fn store_model(path: &Path, directory: &Path) -> Result<PathBuf, FileError> {
     let bytes = read(path)?;
     let model = Model::read(&bytes)?;
@@ -47,7 +48,7 @@ pub fn store_model(path: &Path, directory: &Path) -> Result<PathBuf, FileError> 
     Ok(stored_path)
 }
 
-/// The file that is named by a hash, whatever its ending.
+/// Finds the file named after a hash, with any extension.
 fn find_by_hash(directory: &Path, hash: FileHash) -> Result<PathBuf, FileError> {
     let name = hash.to_string();
     let mut files = std::fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());

@@ -1,42 +1,43 @@
-//! Boosted trees, evaluated in integers.
+//! Boosted trees, evaluated in integer arithmetic.
 //!
-//! Every node knows what an average case gets below it. A step from a node to its child moves the score by the difference, and that is
-//! what the feature asked there contributes: base and contributions add up to the score exactly, and no leaf is looked up.
+//! Every node has the expected score of the training cases below it. A step from a node to its child changes
+//! the score by the difference, which is the contribution of the feature tested at that node. The base and
+//! the contributions therefore add up to the score exactly, and no leaf lookup is needed.
 //!
-//! **Invariants.** A child stands behind its parent, so every walk ends. The rules for missing values are `LightGBM`'s, worked
-//! out for each node when the file is read.
+//! **Invariants.** A child is stored after its parent, so every traversal terminates. Missing values follow
+//! `LightGBM`'s rules, which are resolved for each node when the file is read.
 
 use crate::logistic::logistic;
 use crate::value::Points;
 
-/// What the sum of the trees is turned into.
+/// The transformation applied to the sum of the trees.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Output {
     /// The sum itself.
     Sum,
-    /// A probability, by the logistic function with this steepness.
+    /// A probability, from the logistic function with this steepness.
     Probability(Points),
 }
 
-/// Where a child of a node is.
+/// A reference to a node's child.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Child {
-    /// Another node, by its place.
+    /// Another node, by its index.
     Node(u32),
     /// A leaf.
     Leaf,
 }
 
-/// What a node asks of its feature.
+/// The test that a node applies to its feature.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum SplitCondition {
-    /// Whether it is at most this; and where a missing value and zero go.
+    /// Whether the value is at most the threshold, with the directions for missing values and zero.
     AtMost { threshold: i64, missing_left: bool, zero_left: bool },
-    /// Whether it is among these categories: so many words of bits, from this one on.
+    /// Whether the value is in a set of categories, stored as a bit set of `words` words starting at `first`.
     InSet { first: u32, words: u32 },
 }
 
-/// Moved in one step: the answer "yes" is the first of each pair.
+/// A node laid out for a single-step move. The first element of each pair applies if the test passes.
 #[derive(Clone, Copy, Debug)]
 struct TreeNode {
     threshold: i64,
@@ -49,10 +50,10 @@ struct TreeNode {
 const MISSING_LEFT: u8 = 1;
 const ZERO_LEFT: u8 = 2;
 const IN_SET: u8 = 4;
-/// Set in `next` where a leaf is reached.
+/// The value of `next` when the child is a leaf.
 const END: u32 = 1 << 31;
 
-/// Trees that add up to a score.
+/// An ensemble of trees whose outputs add up to a score.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct Forest {
     nodes: Vec<TreeNode>,
@@ -61,33 +62,34 @@ pub(crate) struct Forest {
     base: i64,
 }
 
-/// The most nodes of all trees: what a model of the largest size with 4,096 leaves a tree has.
+/// The maximum number of nodes over all trees: that of a maximum-size model with 4,096 leaves per tree.
 pub(crate) const NODES_MAX: usize = 1 << 22;
 
 impl Forest {
-    /// Adds what an average case gets.
+    /// Adds an expected value to the base score.
     pub(crate) fn add_to_base(&mut self, delta: Points) {
         self.base += delta.get();
     }
 
-    /// Where the next node will stand.
+    /// Returns the index of the next node.
     pub(crate) fn size(&self) -> usize {
         self.nodes.len()
     }
 
-    /// The tree that begins with the next node.
+    /// Starts a tree whose root is the next node.
     pub(crate) fn begin_tree(&mut self) {
         self.roots.push(to_u32(self.nodes.len()));
     }
 
-    /// Keeps a set of categories, as words of bits.
+    /// Stores a set of categories, given as a bit set.
     pub(crate) fn store_categories(&mut self, words: &[u32]) -> SplitCondition {
         let first = to_u32(self.categories.len());
         self.categories.extend(words);
         SplitCondition::InSet { first, words: to_u32(words.len()) }
     }
 
-    /// Adds a node: the feature that it asks, and for "yes" and "no" the child and how the score moves.
+    /// Adds a node with the feature that it tests, and the child and score change for a passing and a failing
+    /// test.
     pub(crate) fn push(&mut self, feature: u16, condition: SplitCondition, children: [(Child, Points); 2]) {
         let (threshold, rule) = match condition {
             SplitCondition::AtMost { threshold, missing_left, zero_left } => {
@@ -103,7 +105,7 @@ impl Forest {
         self.nodes.push(TreeNode { threshold, deltas: children.map(|(_, delta)| delta.get()), next, feature, rule });
     }
 
-    /// Adds up the trees for a row of keys, and each feature's contributions into `contributions`.
+    /// Sums the trees for a row of keys, and adds each feature's contribution to `contributions`.
     pub(crate) fn sum(&self, row: &[i64], contributions: &mut [i64]) -> i64 {
         let mut sum = self.base;
         for root in &self.roots {
@@ -141,7 +143,7 @@ impl Forest {
     }
 }
 
-/// The score of a sum.
+/// Converts a sum to a score.
 pub(crate) fn output(sum: Points, output: Output) -> Points {
     match output {
         Output::Sum => sum,
@@ -149,7 +151,7 @@ pub(crate) fn output(sum: Points, output: Output) -> Points {
     }
 }
 
-/// Places are below [`NODES_MAX`], which the reader of files sees to.
+/// Converts an index to `u32`. The file reader ensures that indices are below [`NODES_MAX`].
 fn to_u32(size: usize) -> u32 {
     u32::try_from(size).unwrap_or(END)
 }

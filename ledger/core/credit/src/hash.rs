@@ -1,4 +1,4 @@
-//! What files and features are known by.
+//! The hashes that identify files and features.
 
 use core::fmt;
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
@@ -11,22 +11,22 @@ macro_rules! hash {
         pub struct $name([u8; 32]);
 
         impl $name {
-            /// From its bytes.
+            /// Creates a hash from its bytes.
             pub const fn new(bytes: [u8; 32]) -> Self {
                 Self(bytes)
             }
-            /// Its bytes.
+            /// Returns the hash's bytes.
             pub const fn get(self) -> [u8; 32] {
                 self.0
             }
-            /// Reads 64 hexadecimal digits.
+            /// Parses 64 hexadecimal digits.
             pub fn parse(text: &str) -> Option<Self> {
                 HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()?.try_into().ok().map(Self)
             }
         }
 
         impl fmt::Display for $name {
-            /// 64 hexadecimal digits.
+            /// Formats the hash as 64 hexadecimal digits.
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
                 f.write_str(&HEXLOWER.encode(&self.0))
             }
@@ -41,34 +41,34 @@ macro_rules! hash {
 }
 
 hash! {
-    /// SHA-256 of a file, a model's or a policy's, as `sha256sum` prints it.
+    /// The SHA-256 hash of a model or policy file, as printed by `sha256sum`.
     FileHash
 }
 
 hash! {
-    /// BLAKE3 of the features that a decision was made from; see [`Schema`](crate::Schema).
+    /// The BLAKE3 hash of the features on which a decision was based. See [`Schema`](crate::Schema).
     FeaturesHash
 }
 
 hash! {
-    /// BLAKE3 of a decision: what was decided, on what terms, by which model and policy, from which features.
+    /// The BLAKE3 hash of a decision: its outcome, terms, model, policy and features.
     DecisionHash
 }
 
 hash! {
-    /// SHA-256 of a signed record, as it came.
+    /// The SHA-256 hash of a signed record as received.
     RecordHash
 }
 
 impl FileHash {
-    /// The hash of a file's bytes.
+    /// Hashes a file's bytes.
     pub fn of(bytes: &[u8]) -> Self {
         Self(Sha256::digest(bytes).into())
     }
 }
 
 impl RecordHash {
-    /// The hash of a record's bytes.
+    /// Hashes a record's bytes.
     pub fn of(bytes: &[u8]) -> Self {
         Self(Sha256::digest(bytes).into())
     }

@@ -1,8 +1,9 @@
-//! Credit decisions that can be repeated bit for bit.
+//! Credit decisions that are reproducible bit for bit.
 //!
-//! A [`Model`] is a file, known by its SHA-256: a scorecard in TOML ([`mod@scorecard`]), or boosted trees as `LightGBM` saves them. It is turned into
-//! integers once; from then on nothing is rounded differently on another machine. A [`Policy`] says what scores mean.
-//! [`Decider::decide`] gives the outcome, the reasons, and the hashes of model, policy and features: who has the three repeats it.
+//! A [`Model`] is a file identified by its SHA-256 hash: a scorecard in TOML ([`mod@scorecard`]), or boosted
+//! trees as saved by `LightGBM`. It is converted to integers once, so rounding never differs between
+//! machines. A [`Policy`] maps scores to outcomes. [`Decider::decide`] returns the outcome, the reasons, and
+//! the hashes of the model, policy and features. These three inputs are enough to reproduce the decision.
 //!
 //! ```
 //! use fen_credit::{FeatureReader, Given, Model, Schema, Scorer, Scratch};
@@ -27,12 +28,15 @@
 //! assert_eq!(reader.finish().unwrap_err()[0].to_string(), "months: no model asks for this feature");
 //! ```
 //!
-//! **Limits.** [`FEATURES_MAX`] features, [`TREES_MAX`] trees, [`FILE_BYTES_MAX`] bytes; what is beyond is refused by name.
-//! Trees' scores are within 10^-6 of `LightGBM`'s on every row (in fact 10^-7: each leaf is rounded to 10^-10).
+//! **Limits.** [`FEATURES_MAX`] features, [`TREES_MAX`] trees and [`FILE_BYTES_MAX`] bytes. Exceeding one
+//! gives an error that names it. Tree scores are within 10^-6 of `LightGBM`'s on every row (in practice
+//! 10^-7, because each leaf is rounded to 10^-10).
 //!
-//! Facts that others share come in as records that they sign, and are used while the customer's consent stands ([`mod@shared`]).
+//! Data shared by third parties arrives in records that they sign, and is used as long as the customer's
+//! consent is valid ([`mod@shared`]).
 //!
-//! **Deliberately absent.** Training, and floats: doubles are read from text and compared as integers of the same order.
+//! **Not implemented, by design.** Training and floating-point arithmetic. Doubles are parsed from text and
+//! compared as integers with the same ordering.
 
 #![deny(clippy::float_arithmetic, clippy::as_conversions)]
 

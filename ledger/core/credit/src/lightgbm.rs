@@ -1,10 +1,12 @@
-//! Reads the text that `LightGBM` saves (`save_model`), of its formats v2, v3 and v4.
+//! Reads the text format that `LightGBM` saves (`save_model`), in versions v2, v3 and v4.
 //!
-//! **What is taken over exactly:** thresholds, categories, default directions and the rules for missing values (`use_missing`,
-//! `zero_as_missing`). **What is rounded once:** leaves, to 10^-10. What a number cannot be repeated with is refused by name:
-//! several classes, linear leaves, objectives whose output is another function.
+//! **Preserved exactly:** thresholds, categories, default directions and the rules for missing values
+//! (`use_missing`, `zero_as_missing`). **Rounded once:** leaf values, to 10^-10. Models whose scores cannot
+//! be reproduced are rejected with a specific error: multiclass models, linear leaves, and objectives with a
+//! different output function.
 //!
-//! A file from pandas lists the values of its categorical columns in its last line; features then take those values, not codes.
+//! A model trained from pandas lists the values of its categorical columns on its last line. Its features
+//! then take those values rather than codes.
 
 mod header;
 mod lines;
@@ -17,26 +19,26 @@ use header::LightGbmHeader;
 use lines::NumberedLines;
 use serde_json::value::RawValue;
 
-/// The most trees of a model.
+/// The maximum number of trees in a model.
 pub const TREES_MAX: usize = 1_000;
 
-/// A file that was read.
+/// A parsed model file.
 pub(crate) struct LightGbmFile {
     pub(crate) features: Vec<Feature>,
     pub(crate) forest: Forest,
     pub(crate) output: Output,
     pub(crate) trees: usize,
-    /// Whether the score is the trees' mean, not their sum.
+    /// Whether the score is the mean of the trees rather than their sum.
     pub(crate) is_mean: bool,
     pub(crate) version: String,
 }
 
-/// Whether a text begins as such a file does.
+/// Returns whether a text starts like a `LightGBM` model file.
 pub(crate) fn is_lightgbm(text: &str) -> bool {
     text.lines().next().is_some_and(|line| line.trim_end() == "tree")
 }
 
-/// Reads a file.
+/// Parses a model file.
 pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileError> {
     let mut lines = NumberedLines::new(text);
     let header = LightGbmHeader::read(&mut lines)?;
@@ -71,7 +73,7 @@ pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileError> {
     Ok(LightGbmFile { features, forest, output, trees, is_mean, version })
 }
 
-/// A file that was cut off has fewer trees than it says, or no end.
+/// Checks for truncation: a truncated file has fewer trees than it declares, or no end marker.
 fn check_complete(lines: &NumberedLines, trees: usize, header: &LightGbmHeader) -> Result<(), FileError> {
     if header.trees.is_some_and(|declared| declared != trees) {
         let declared = header.trees.unwrap_or_default();
@@ -91,17 +93,17 @@ fn check_complete(lines: &NumberedLines, trees: usize, header: &LightGbmHeader) 
     }
 }
 
-/// The first characters of a text that may be long.
+/// Returns the first characters of a potentially long text.
 fn excerpt(text: &str) -> String {
     text.chars().take(40).collect()
 }
 
-/// What stands behind the trees: the line and text of the categories that pandas had, if there are any.
+/// Reads the section after the trees. Returns the line number and text of the pandas categories, if present.
 fn read_trailer<'t>(lines: &mut NumberedLines<'t>, version: &str) -> Result<Option<(usize, &'t str)>, FileError> {
     const KEY: &str = "pandas_categorical:";
     let truncated =
         || Err(FileError::file("the file is cut off behind its trees, where categories may be listed"));
-    // Not every release that wrote v2 told the parameters.
+    // Not every release that wrote v2 included the parameters.
     let (mut has_end, mut pandas_categories) = (version == "v2", None);
     while let Some(line) = lines.next() {
         match line.text {
@@ -117,7 +119,7 @@ fn read_trailer<'t>(lines: &mut NumberedLines<'t>, version: &str) -> Result<Opti
     if has_end { Ok(pandas_categories) } else { truncated() }
 }
 
-/// Gives categorical features the values that pandas had for them.
+/// Assigns the pandas category values to the categorical features.
 fn name_categories(line: usize, json: &str, features: &mut [Feature]) -> Result<(), FileError> {
     let lists: Option<Vec<Vec<&RawValue>>> = serde_json::from_str(json).map_err(|_| {
         FileError::at(line, "pandas_categorical", "the file is cut off, or this is not a list of lists")
@@ -138,7 +140,7 @@ fn name_categories(line: usize, json: &str, features: &mut [Feature]) -> Result<
         return Err(FileError::at(line, "pandas_categorical", message));
     }
     for (feature, list) in categorical.into_iter().zip(lists) {
-        // Numbers and truth values keep their text.
+        // Numbers and booleans keep their literal text.
         let name =
             |value: &RawValue| serde_json::from_str(value.get()).unwrap_or_else(|_| value.get().to_owned());
         feature.kind = FeatureKind::OneOf(list.into_iter().map(name).collect());
@@ -146,5 +148,5 @@ fn name_categories(line: usize, json: &str, features: &mut [Feature]) -> Result<
     Ok(())
 }
 
-/// Features have numbers of 16 bits in a tree.
+/// Tree nodes store feature indices in 16 bits.
 const _: () = assert!(FEATURES_MAX <= 1 << 16);

@@ -1,18 +1,18 @@
-//! The logistic function in integers: what boosted trees add up to, as a probability.
+//! The logistic function in integer arithmetic, which converts the sum of boosted trees to a probability.
 //!
-//! **Limits.** The answer is off by less than 10^-10 wherever the input is exact; beyond 40 it is 0 or 1.
+//! **Limits.** For exact input, the error is less than 10^-10. Beyond a magnitude of 40 the result is 0 or 1.
 
 use crate::value::Points;
 
-/// Bits behind the point in what follows.
+/// The number of fractional bits in the fixed-point values below.
 const SCALE: u32 = 62;
 const ONE: u128 = 1 << SCALE;
-/// ln 2 in that scale.
+/// ln 2 in that fixed-point scale.
 const LN_2: u128 = 3_196_577_161_300_663_915;
-/// Terms of the series: the last is below 2^-62.
+/// The number of series terms. The last is below 2^-62.
 const TERMS: u128 = 20;
 
-/// `1 / (1 + exp(-steepness * points))`.
+/// Computes `1 / (1 + exp(-steepness * points))`.
 pub(crate) fn logistic(points: Points, steepness: Points) -> Points {
     let one = u128::from(Points::ONE.get().unsigned_abs());
     let product = u128::from(points.get().unsigned_abs()) * u128::from(steepness.get().unsigned_abs());
@@ -25,7 +25,7 @@ pub(crate) fn logistic(points: Points, steepness: Points) -> Points {
     Points::new(i64::try_from(probability).unwrap_or(Points::ONE.get()))
 }
 
-/// `exp(-x)` for an `x` of at most 40.
+/// Computes `exp(-x)` for an `x` of at most 40.
 fn exp_neg(x: u128) -> u128 {
     let (halvings, rest) = (x / LN_2, x % LN_2);
     let series = (1..=TERMS).rev().fold(ONE, |sum, n| ONE - ((rest * sum) >> SCALE) / n);
@@ -36,7 +36,7 @@ fn exp_neg(x: u128) -> u128 {
 mod tests {
     use super::*;
 
-    /// Held against the float function, which is exact to far more than ten decimals.
+    /// Compares against the floating-point function, which is accurate to far more than ten decimal places.
     #[test]
     fn matches_floating_point_logistic() {
         for steepness in [1.0, 0.5, 2.0, -1.0] {

@@ -1,4 +1,4 @@
-//! A model: features in, a score and what each feature contributed out.
+//! Credit models, which map features to a score and per-feature contributions.
 
 use crate::error::FileError;
 use crate::forest::{Forest, Output, output};
@@ -9,10 +9,10 @@ use crate::value::{FeatureValue, Points};
 use crate::{lightgbm, scorecard};
 use std::borrow::Cow;
 
-/// The largest file that is read: 1,000 trees of 4,096 leaves.
+/// The maximum file size, enough for 1,000 trees of 4,096 leaves.
 pub const FILE_BYTES_MAX: usize = 512 << 20;
 
-/// What a model's scores are.
+/// The scale of a model's scores.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum ModelScale {
     /// A probability from 0 to 1.
@@ -24,7 +24,7 @@ pub enum ModelScale {
 }
 
 impl ModelScale {
-    /// As the log of decisions names it.
+    /// Returns the name used in the decision log.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Probability => "probability",
@@ -34,14 +34,14 @@ impl ModelScale {
     }
 }
 
-/// What a model is made of.
+/// The implementation of a model.
 #[derive(Clone, Debug)]
 enum ModelBody {
     Trees { forest: Forest, output: Output, trees: usize, is_mean: bool, version: String },
     Scorecard(Scorecard),
 }
 
-/// A model that was read from a file, and is known by the file's hash.
+/// A model loaded from a file and identified by the file's hash.
 #[derive(Clone, Debug)]
 pub struct Model {
     hash: FileHash,
@@ -51,7 +51,7 @@ pub struct Model {
 }
 
 impl Model {
-    /// Reads a scorecard (TOML), or the text that `LightGBM` saves.
+    /// Parses a scorecard (TOML) or the text format that `LightGBM` saves.
     pub fn read(bytes: &[u8]) -> Result<Model, FileError> {
         if bytes.len() > FILE_BYTES_MAX {
             let message = format!("the file has {} bytes; at most {FILE_BYTES_MAX} are read", bytes.len());
@@ -76,22 +76,22 @@ impl Model {
         Ok(Model { hash, name, features, body: ModelBody::Scorecard(card) })
     }
 
-    /// The SHA-256 of its file.
+    /// Returns the SHA-256 hash of the model's file.
     pub fn hash(&self) -> FileHash {
         self.hash
     }
 
-    /// Its name, where the file has one.
+    /// Returns the model's name, if the file has one.
     pub fn name(&self) -> Option<&str> {
         self.name.as_deref()
     }
 
-    /// What it asks for, in the order of its file.
+    /// Returns the model's input features, in file order.
     pub fn features(&self) -> &[Feature] {
         &self.features
     }
 
-    /// What it is: a scorecard, or trees of a version of `LightGBM`'s format.
+    /// Returns the model's format: a scorecard, or `LightGBM` trees with their format version.
     pub fn format_name(&self) -> String {
         match &self.body {
             ModelBody::Trees { version, .. } => format!("LightGBM {version}"),
@@ -99,7 +99,7 @@ impl Model {
         }
     }
 
-    /// How many trees it has; a scorecard has none.
+    /// Returns the number of trees, which is zero for a scorecard.
     pub fn trees(&self) -> usize {
         match &self.body {
             ModelBody::Trees { trees, .. } => *trees,
@@ -107,7 +107,7 @@ impl Model {
         }
     }
 
-    /// What its scores are.
+    /// Returns the scale of the model's scores.
     pub fn scale(&self) -> ModelScale {
         match &self.body {
             ModelBody::Trees { output: Output::Probability(_), .. } => ModelScale::Probability,
@@ -116,15 +116,15 @@ impl Model {
         }
     }
 
-    /// Whether its scores are probabilities from 0 to 1.
+    /// Returns whether the scores are probabilities from 0 to 1.
     pub fn is_probability(&self) -> bool {
         self.scale() == ModelScale::Probability
     }
 }
 
-/// The text of a file however an editor saved it: with a mark, in UTF-16, with any line ends.
+/// Decodes a file as saved by any editor: with a byte-order mark, in UTF-16, or with any line endings.
 pub(crate) fn text(bytes: &[u8]) -> Result<Cow<'_, str>, FileError> {
-    // As nearly all are, and a model may be large.
+    // Fast path: almost all files are plain UTF-8, and a model may be large.
     if let Ok(text) = std::str::from_utf8(bytes)
         && !text.contains(['\0', '\r'])
     {
@@ -141,16 +141,16 @@ pub(crate) fn text(bytes: &[u8]) -> Result<Cow<'_, str>, FileError> {
     })
 }
 
-/// A model that reads the features of a schema.
+/// A model bound to the features of a schema.
 #[derive(Clone, Debug)]
 pub struct Scorer {
     model: Model,
     sources: Vec<FeatureSource>,
-    /// The least and the largest key that each feature had in training.
+    /// The minimum and maximum key of each feature in training.
     training_range: Vec<(i64, i64)>,
 }
 
-/// Where a model's feature comes from.
+/// The mapping from a schema feature to a model feature.
 #[derive(Clone, Debug)]
 struct FeatureSource {
     schema_index: usize,
@@ -161,28 +161,30 @@ struct FeatureSource {
 enum FeatureReading {
     Number,
     Code,
-    /// The model's own code for each text of the schema; a text that only another model knows is missing to this one.
+    /// The model's own code for each value in the schema. A value that only another model knows is treated as
+    /// missing.
     Listed(Vec<i64>),
 }
 
-/// Working memory of a [`Scorer`], to be used again.
+/// Reusable working memory for a [`Scorer`].
 #[derive(Clone, Default, Debug)]
 pub struct Scratch {
     row: Vec<i64>,
     contributions: Vec<i64>,
 }
 
-/// What a feature moved the score by, before the logistic function.
+/// A feature's contribution to the score, before the logistic function.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Contribution {
-    /// Its place in the schema.
+    /// The feature's index in the schema.
     pub feature: usize,
-    /// How much it moved the score.
+    /// The size of the contribution.
     pub points: Points,
 }
 
 impl Scorer {
-    /// Binds a model to a schema that was made from it; `None` where it asks for what the schema does not have.
+    /// Binds a model to a schema built from it. Returns `None` if the model uses a feature that the schema
+    /// lacks.
     pub fn new(model: Model, schema: &Schema) -> Option<Scorer> {
         let source = |feature: &Feature| {
             let schema_index = schema.index_of(&feature.name)?;
@@ -207,12 +209,13 @@ impl Scorer {
         Some(Scorer { model, sources, training_range })
     }
 
-    /// The model.
+    /// Returns the model.
     pub fn model(&self) -> &Model {
         &self.model
     }
 
-    /// The score. What each feature had and contributed stays in `scratch`, for [`Self::strongest`] and [`Self::unseen`].
+    /// Computes the score. Each feature's value and contribution remain in `scratch` for [`Self::strongest`]
+    /// and [`Self::unseen`].
     pub fn score(&self, features: &Features, scratch: &mut Scratch) -> Points {
         let values = features.values();
         scratch.row.clear();
@@ -239,7 +242,8 @@ impl Scorer {
         }
     }
 
-    /// What moved the last score most: upwards, downwards, or (with `None`) either way; at most `count`, strongest first.
+    /// Returns at most `count` of the largest contributions to the last score, strongest first. They may be
+    /// upwards, downwards or, with `None`, in either direction.
     pub fn strongest(&self, scratch: &Scratch, upwards: Option<bool>, count: usize) -> Vec<Contribution> {
         let mut found: Vec<(i64, usize)> = Vec::with_capacity(count + 1);
         for (index, contribution) in scratch.contributions.iter().enumerate() {
@@ -262,7 +266,8 @@ impl Scorer {
         found.into_iter().filter_map(to_contribution).collect()
     }
 
-    /// Features with a number that the model never met in training, by their places in the schema; as of the last score.
+    /// Returns the schema indices of the features whose value in the last scored row was outside the training
+    /// range.
     pub fn unseen(&self, scratch: &Scratch) -> Vec<usize> {
         let is_outside = |key: i64, (low, high): (i64, i64)| key != i64::MIN && (key < low || key > high);
         let pairs = scratch.row.iter().zip(&self.training_range).enumerate();

@@ -1,4 +1,5 @@
-//! The policy around a model: what a score means, and what may be decided without a person. The form is TOML:
+//! The policy that applies a model: it maps scores to outcomes and limits what may be decided automatically.
+//! The format is TOML:
 //!
 //! ```toml
 //! name = "Consumer loans"
@@ -42,23 +43,23 @@ use fen_terms::{Currency, Day, Money, PERIODS_MAX, Percent};
 use serde::Deserialize;
 use std::collections::BTreeMap;
 
-/// The most bands, and the most reasons of a decision.
+/// The maximum number of bands, and of reasons in a decision.
 pub const BANDS_MAX: usize = 100;
 
-/// What is decided.
+/// The outcome of a decision.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PolicyOutcome {
-    /// The loan is granted.
+    /// The loan is approved.
     Approve,
-    /// A person decides.
+    /// The application is referred for manual review.
     Refer,
-    /// The loan is not granted.
+    /// The loan is declined.
     Refuse,
 }
 
 impl PolicyOutcome {
-    /// How bad it is for who asked.
+    /// Returns how unfavourable the outcome is for the applicant.
     pub(crate) const fn severity(self) -> u8 {
         match self {
             Self::Approve => 0,
@@ -67,7 +68,7 @@ impl PolicyOutcome {
         }
     }
 
-    /// As policies and answers write it.
+    /// Returns the name used in policies and responses.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Approve => "approve",
@@ -83,81 +84,82 @@ impl fmt::Display for PolicyOutcome {
     }
 }
 
-/// What holds for scores up to an end.
+/// The outcome and terms for scores below an upper bound.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Band {
-    /// Its name; its number from 1 where it has none.
+    /// The band's name. Defaults to its 1-based number.
     pub name: String,
-    /// Scores below this; the last band has no end.
+    /// The exclusive upper bound of the scores. The last band has none.
     pub below: Option<Points>,
-    /// What is decided.
+    /// The outcome.
     pub outcome: PolicyOutcome,
-    /// The most that is lent.
+    /// The maximum amount that may be lent.
     pub limit: Option<Money>,
-    /// Per cent a year.
+    /// The interest rate in percent per year.
     pub annual_rate: Option<Percent>,
-    /// Over so many periods of the product.
+    /// The number of the product's repayment periods.
     pub periods: Option<u32>,
 }
 
-/// A second model that decides a share of the cases, or only watches.
+/// A second model that decides a share of the applications, or runs only in shadow mode.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Challenger {
-    /// Its file, or its hash.
+    /// The model's file name or hash.
     pub model: String,
-    /// The share that it decides; nothing where it only watches.
+    /// The share of applications that it decides. Zero in shadow mode.
     pub share: Percent,
-    /// What its scores mean.
+    /// The bands that map its scores to outcomes.
     pub bands: Vec<Band>,
 }
 
-/// How much a model may approve without a person while it is tried out. The books count it.
+/// The limits on a model's automatic approvals while it is on trial. The ledger tracks their use.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SandboxLimits {
-    /// So many approvals.
+    /// The maximum number of approvals.
     pub approvals: u32,
-    /// Of so much in all.
+    /// The maximum total amount approved.
     pub amount: Money,
-    /// Until the end of this business date.
+    /// The last business date of the trial, inclusive.
     pub last_day: Option<Day>,
 }
 
-/// A policy that was read, and is known by its file's hash.
+/// A parsed policy, identified by its file's hash.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Policy {
-    /// The SHA-256 of its file.
+    /// The SHA-256 hash of the policy file.
     pub hash: FileHash,
-    /// Its name.
+    /// The policy's name.
     pub name: String,
     /// The currency of its amounts.
     pub currency: Currency,
-    /// The model's file, or its hash.
+    /// The model's file name or hash.
     pub model: String,
-    /// What its scores mean.
+    /// The bands that map the model's scores to outcomes.
     pub bands: Vec<Band>,
-    /// The most that is approved without a person.
+    /// The maximum amount that is approved automatically.
     pub automatic_up_to: Money,
-    /// Nothing is decided without a person.
+    /// Whether all applications are referred for manual review.
     pub is_stopped: bool,
-    /// While this file is there, nothing is decided without a person.
+    /// A file whose presence causes all applications to be referred for manual review.
     pub stop_file: Option<String>,
-    /// Whether a number that the model never met in training sends a case to a person.
+    /// Whether a value that the model did not encounter in training causes a referral for manual review.
     pub refers_unseen: bool,
-    /// How many reasons are told.
+    /// The number of reasons reported for a decision.
     pub reasons: usize,
-    /// What a feature's contribution is called towards people.
+    /// The user-facing description of each feature's contribution.
     pub reason_texts: BTreeMap<String, String>,
-    /// The second model.
+    /// The challenger model.
     pub challenger: Option<Challenger>,
-    /// While a model is tried out.
+    /// The approval limits while the model is on trial.
     pub sandbox: Option<SandboxLimits>,
-    /// Who shares facts.
+    /// The third parties that supply data.
     pub sources: Vec<FactSource>,
-    /// The place among the sources of the one that alone may tell a feature: it is asked of every feature of every case.
+    /// For each restricted feature, the index of the only source that may supply it. This is looked up for
+    /// every feature of every application.
     source_by_feature: BTreeMap<String, usize>,
 }
 
-/// A number, written as one or in quotes.
+/// A number, written either as a literal or as a string.
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum NumberOrString {
@@ -245,7 +247,7 @@ struct ChallengerConfig {
 }
 
 impl Policy {
-    /// Reads a policy.
+    /// Parses a policy.
     pub fn read(bytes: &[u8]) -> Result<Policy, FileError> {
         let text = &*crate::model::text(bytes)?;
         let file: PolicyConfig = toml::from_str(text).map_err(|error| FileError::toml(text, &error))?;
@@ -281,7 +283,7 @@ impl Policy {
         })
     }
 
-    /// Who alone may tell a feature.
+    /// Returns the only source that may supply a feature, if it is restricted.
     pub fn source_of(&self, feature: &str) -> Option<&FactSource> {
         self.sources.get(*self.source_by_feature.get(feature)?)
     }
@@ -373,7 +375,7 @@ fn bands(field: &str, config: &[BandConfig]) -> Result<Vec<Band>, FileError> {
     Ok(bands)
 }
 
-/// An amount in minor units.
+/// Parses an amount in minor units.
 fn money(field: &str, value: &NumberOrString) -> Result<Money, FileError> {
     Money::parse(&value.to_string(), 0).filter(|money| *money <= Money::PRINCIPAL_MAX).ok_or_else(|| {
         FileError::field(field, format!("'{value}' is not an amount in minor units, as \"20000000\""))

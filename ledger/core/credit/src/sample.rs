@@ -1,27 +1,28 @@
-//! A model of any size, made from a seed, for measurements: trees as `LightGBM` saves them, which learned from nobody.
+//! Generates synthetic models of any size from a seed, for benchmarks. The trees are in `LightGBM`'s format
+//! but are not trained on any data.
 //!
-//! The trees are grown like `LightGBM`'s, the largest leaf first, over random features with numbers from 0 to 100. The same seed gives
-//! the same text on every machine.
+//! The trees are grown like `LightGBM`'s, largest leaf first, over random features with values from 0 to 100.
+//! The same seed produces the same text on every machine.
 
 use std::fmt::Write as _;
 
-/// Leaves of a tree: as many as `LightGBM` makes where nothing is said.
+/// The number of leaves per tree, which is `LightGBM`'s default.
 const LEAVES: usize = 31;
 
-/// Cases that each tree was trained on, as it says.
+/// The number of training cases that each tree claims to have.
 const CASES: u64 = 100_000;
 
-/// Numbers that look random and are the same every time (SplitMix64).
+/// A deterministic pseudorandom number generator (`SplitMix64`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SampleRng(u64);
 
 impl SampleRng {
-    /// Those of a seed.
+    /// Creates a generator from a seed.
     pub const fn new(seed: u64) -> Self {
         Self(seed)
     }
 
-    /// The next one, below an end that is not zero.
+    /// Returns the next number below `end`, which must not be zero.
     pub fn below(&mut self, end: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -29,14 +30,15 @@ impl SampleRng {
         (mixed ^ (mixed >> 31)) % end
     }
 
-    /// What a feature may be: a number with two decimals, or one time in twenty nothing.
+    /// Returns a random feature value: a number with two decimal places or, one time in twenty, a missing
+    /// value.
     pub fn value(&mut self) -> Option<String> {
         let number = format!("{}.{:02}", self.below(100), self.below(100));
         (self.below(20) > 0).then_some(number)
     }
 }
 
-/// The name of a feature.
+/// Returns the name of a feature.
 pub fn feature(number: u64) -> String {
     format!("feature_{number:04}")
 }
@@ -45,11 +47,11 @@ fn list<T: std::fmt::Display>(items: &[T]) -> String {
     items.iter().map(T::to_string).collect::<Vec<_>>().join(" ")
 }
 
-/// A tree: the leaf with the most cases is split, somewhere between a tenth and nine tenths of them.
+/// Generates a tree by repeatedly splitting the leaf with the most cases, at between 10% and 90% of them.
 fn tree(rng: &mut SampleRng, features_max: u64) -> String {
     let (mut left, mut right, mut features, mut thresholds) = (vec![], vec![], vec![], vec![]);
     let mut counts = vec![CASES];
-    // For each leaf the split above it, and whether it stands on the left there.
+    // For each leaf, its parent split and whether it is the left child.
     let mut parents: Vec<Option<(usize, bool)>> = vec![None];
     while counts.len() < LEAVES {
         let leaf = (0..counts.len()).max_by_key(|leaf| counts[*leaf]).unwrap_or_default();
@@ -83,7 +85,8 @@ fn tree(rng: &mut SampleRng, features_max: u64) -> String {
     )
 }
 
-/// The text of a model of so many features and trees, neither of them none; its scores are probabilities.
+/// Generates the text of a model with the given numbers of features and trees, both non-zero. Its scores are
+/// probabilities.
 pub fn model(rng: &mut SampleRng, features: u64, trees: u64) -> String {
     let names: Vec<String> = (0..features).map(feature).collect();
     let mut text = format!(

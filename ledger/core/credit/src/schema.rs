@@ -1,89 +1,90 @@
-//! Which features are asked for, and a set of them: everything that is wrong with one is told by the feature's name.
+//! Feature schemas and feature sets. Every validation error names the feature that caused it.
 //!
-//! A [`Schema`] is what one or several models ask for. **Features' hash:** BLAKE3 over the BLAKE3 of the schema and the eight bytes
-//! (little endian) of each feature's double, in the order of names; missing is `0x7ff8000000000000`, zero has no sign, a text is its
-//! place (a double too) among the texts of its feature. The schema is hashed as text: each name and its texts, in order, every one
-//! followed by a zero byte, and a line feed behind each feature. So the hash depends on the names and values alone, not on the order
-//! in which they came.
+//! A [`Schema`] lists the features that one or more models require. **Feature hash:** BLAKE3 over the
+//! schema's BLAKE3 hash and the eight little-endian bytes of each feature's double, in name order. A missing
+//! value is `0x7ff8000000000000`, zero has no sign, and a text is encoded as its index (also a double) among
+//! its feature's texts. The schema is hashed as text: each name and its texts in order, each followed by a
+//! zero byte, with a line feed after each feature. The hash therefore depends only on names and values, not
+//! on input order.
 //!
-//! **Limits.** [`FEATURES_MAX`] features.
+//! **Limits.** At most [`FEATURES_MAX`] features.
 
 use crate::hash::FeaturesHash;
 use crate::value::{FeatureValue, NotANumber};
 use core::fmt;
 use std::collections::{BTreeMap, HashMap};
 
-/// The most features of a model, and of all models of a policy together.
+/// The maximum number of features in a model, and in all models of a policy combined.
 pub const FEATURES_MAX: usize = 2_000;
 
-/// What a feature's values are.
+/// The type of a feature's values.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FeatureKind {
     /// A number.
     Number,
-    /// The code of a category: a whole number, or a negative one for "none".
+    /// A category code: an integer, where a negative value means "none".
     Code,
-    /// One of these, by its name.
+    /// One of these named values.
     OneOf(Vec<String>),
 }
 
-/// A feature that a model asks for.
+/// A feature that a model requires.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Feature {
-    /// Its name.
+    /// The feature's name.
     pub name: String,
-    /// What its values are.
+    /// The type of its values.
     pub kind: FeatureKind,
-    /// The least and the largest number that the model was trained on, where the file says so.
+    /// The minimum and maximum values in the training data, if the model file records them.
     pub training_range: Option<(FeatureValue, FeatureValue)>,
-    /// Whether the model can do without a value.
+    /// Whether the model accepts a missing value.
     pub may_be_missing: bool,
 }
 
-/// A value as it came.
+/// A raw input value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FeatureInput<'a> {
-    /// Said to be unknown.
+    /// The value is explicitly unknown.
     Missing,
-    /// A number as written.
+    /// A number, as written in the input.
     Number(&'a str),
-    /// A text; a number in quotes is one.
+    /// A string, which includes a quoted number.
     Text(&'a str),
-    /// True or false, which is 1 or 0.
+    /// A boolean, treated as 1 or 0.
     Boolean(bool),
     /// A list or an object.
     Other,
 }
 
-/// What is wrong with a feature.
+/// The reason why a feature is invalid.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FeatureErrorKind {
-    /// No model asks for it.
+    /// No model uses the feature.
     Unknown,
-    /// It was not given.
+    /// The feature was not provided.
     Absent,
-    /// It was said to be unknown, and the model cannot do without it.
+    /// The value is marked as unknown, but the model requires one.
     Required,
-    /// It was given more than once.
+    /// The feature was provided more than once.
     Duplicate,
-    /// This is no number.
+    /// The value is not a number.
     NotANumber(String),
-    /// It is beyond the largest double.
+    /// The value exceeds the range of a double.
     TooLarge(String),
-    /// The code of a category is a whole number.
+    /// The value is not an integer, as a category code must be.
     NotACode(String),
-    /// It is none of these.
+    /// The value is not one of the listed values.
     NotListed(String, Vec<String>),
-    /// Only this source may tell it, in a record that it signs.
+    /// The feature must come from this source, in a signed record.
     MustBeShared(String),
 }
 
-/// A feature, and what is wrong with it.
+/// A validation error for a named feature.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct InvalidFeature {
     /// The feature's name.
     pub feature: String,
-    /// What is wrong.
+    /// The reason.
     pub kind: FeatureErrorKind,
 }
 
@@ -114,7 +115,7 @@ impl fmt::Display for InvalidFeature {
     }
 }
 
-/// What one or several models ask for, in the order of names.
+/// The features that one or more models require, sorted by name.
 #[derive(Clone, Debug)]
 pub struct Schema {
     features: Vec<Feature>,
@@ -122,12 +123,12 @@ pub struct Schema {
     hash: [u8; 32],
 }
 
-/// Two models do not mean the same by a feature.
+/// An error from combining the features of several models.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SchemaError {
-    /// It is a number for one and a category for the other.
+    /// The feature is a number in one model and a category in another.
     KindMismatch(String),
-    /// They ask for more than [`FEATURES_MAX`] together.
+    /// The models require more than [`FEATURES_MAX`] features in total.
     TooMany(usize),
 }
 
@@ -143,7 +144,7 @@ impl fmt::Display for SchemaError {
 }
 
 impl Schema {
-    /// What these features are together. Each model's features have different names.
+    /// Merges the features of several models. Names must be unique within each model.
     pub fn of<'f>(models: impl IntoIterator<Item = &'f [Feature]>) -> Result<Schema, SchemaError> {
         let mut by_name: BTreeMap<&str, Feature> = BTreeMap::new();
         for feature in models.into_iter().flatten() {
@@ -173,12 +174,12 @@ impl Schema {
         Ok(Schema { features, indices, hash: hasher.finalize().into() })
     }
 
-    /// The features, in the order of names.
+    /// Returns the features, sorted by name.
     pub fn features(&self) -> &[Feature] {
         &self.features
     }
 
-    /// Where a feature stands.
+    /// Returns the index of a feature.
     pub fn index_of(&self, name: &str) -> Option<usize> {
         self.indices.get(name).copied()
     }
@@ -208,7 +209,7 @@ impl Schema {
     }
 }
 
-/// A feature that several models ask for is what all of them know of it.
+/// Merges two models' definitions of the same feature.
 fn merge_feature(merged: &mut Feature, other: &Feature) -> Result<(), SchemaError> {
     match (&mut merged.kind, &other.kind) {
         (FeatureKind::Number, FeatureKind::Number) | (FeatureKind::Code, FeatureKind::Code) => {}
@@ -235,7 +236,7 @@ fn number(text: &str) -> Result<FeatureValue, FeatureErrorKind> {
     })
 }
 
-/// A category's place among the names of its feature. Names that are numbers are found however they are written.
+/// Returns the index of a category among its feature's names. Numeric names match regardless of notation.
 fn category_index(texts: &[String], input: FeatureInput) -> Result<FeatureValue, FeatureErrorKind> {
     let text = match input {
         FeatureInput::Number(text) | FeatureInput::Text(text) => text,
@@ -255,19 +256,19 @@ fn category_index(texts: &[String], input: FeatureInput) -> Result<FeatureValue,
     }
 }
 
-/// A set of features, whole and in the schema's order.
+/// A complete set of feature values, in schema order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Features {
     values: Vec<FeatureValue>,
 }
 
 impl Features {
-    /// The values, in the schema's order.
+    /// Returns the values in schema order.
     pub fn values(&self) -> &[FeatureValue] {
         &self.values
     }
 
-    /// What they are known by; see the module.
+    /// Returns the hash that identifies the set. See the module documentation.
     pub fn hash(&self, schema: &Schema) -> FeaturesHash {
         let mut bytes = Vec::with_capacity(32 + self.values.len() * 8);
         bytes.extend(schema.hash);
@@ -278,7 +279,8 @@ impl Features {
     }
 }
 
-/// Reads one set of features after another. It remembers the order in which they came last, so names are rarely looked up.
+/// Reads successive feature sets. It remembers the previous input order, so names rarely need to be looked
+/// up.
 #[derive(Debug)]
 pub struct FeatureReader<'s> {
     schema: &'s Schema,
@@ -288,16 +290,16 @@ pub struct FeatureReader<'s> {
     errors: Vec<InvalidFeature>,
 }
 
-/// No more faults than these are told of one set.
+/// The maximum number of errors reported for one set.
 const ERRORS_MAX: usize = 20;
 
 impl<'s> FeatureReader<'s> {
-    /// Reads what this schema asks for.
+    /// Creates a reader for a schema.
     pub fn new(schema: &'s Schema) -> FeatureReader<'s> {
         Self::with_order(schema, Vec::new())
     }
 
-    /// The same, where sets came before, of which the last one's reader gave this [order](FeatureReader::into_order).
+    /// Creates a reader that starts from the input [order](FeatureReader::into_order) of an earlier reader.
     pub fn with_order(schema: &'s Schema, mut order: Vec<usize>) -> FeatureReader<'s> {
         let count = schema.features.len();
         if order.len() != count || order.iter().any(|index| *index >= count) {
@@ -306,17 +308,17 @@ impl<'s> FeatureReader<'s> {
         FeatureReader { schema, order, provided_count: 0, values: vec![None; count], errors: Vec::new() }
     }
 
-    /// In which order the features came last; for who cannot keep the reader.
+    /// Returns the last input order, for callers that cannot keep the reader.
     pub fn into_order(self) -> Vec<usize> {
         self.order
     }
 
-    /// What it asks for.
+    /// Returns the reader's schema.
     pub fn schema(&self) -> &'s Schema {
         self.schema
     }
 
-    /// Takes one feature.
+    /// Adds one feature to the current set.
     pub fn put(&mut self, name: &str, provided_count: FeatureInput) {
         let expected = self.order.get(self.provided_count).copied();
         let index = match expected {
@@ -340,19 +342,19 @@ impl<'s> FeatureReader<'s> {
         }
     }
 
-    /// Whether a feature was given to this set.
+    /// Returns whether a feature has been provided for the current set.
     pub fn has(&self, name: &str) -> bool {
         self.schema.index_of(name).is_some_and(|index| self.values[index].is_some())
     }
 
-    /// Notes what is wrong with a feature.
+    /// Records an error for a feature.
     pub fn record_error(&mut self, name: &str, kind: FeatureErrorKind) {
         if self.errors.len() < ERRORS_MAX {
             self.errors.push(InvalidFeature { feature: name.to_owned(), kind });
         }
     }
 
-    /// The set, or all that is wrong with it (the first twenty faults). The reader is ready for the next one.
+    /// Returns the completed set, or its first twenty errors, and resets the reader for the next set.
     pub fn finish(&mut self) -> Result<Features, Vec<InvalidFeature>> {
         let schema = self.schema;
         for (position, feature) in schema.features.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Scorecards: a base, and points for each characteristic. The form is TOML:
+//! Scorecards: a base score plus points for each characteristic. The format is TOML:
 //!
 //! ```toml
 //! [scorecard]
@@ -15,9 +15,9 @@
 //! values = { own = 40, rent = 20, parents = 25 }
 //! ```
 //!
-//! A band takes what is below its end and not in a band before it; the last one has no end. `values` lists every value there is:
-//! another one is refused. What a characteristic contributes is told against its `neutral` points (the middle of its least and
-//! most, where that line is left out).
+//! A band covers the values below its upper bound that no earlier band covers. The last band has no upper
+//! bound. `values` lists all allowed values, and any other is rejected. A characteristic's contribution is
+//! reported relative to its `neutral` points, which default to the midpoint of its minimum and maximum.
 
 use crate::error::FileError;
 use crate::schema::{FEATURES_MAX, Feature, FeatureKind};
@@ -58,14 +58,14 @@ struct Band {
     points: f64,
 }
 
-/// A scorecard that was read.
+/// A parsed scorecard file.
 pub(crate) struct ParsedScorecard {
     pub(crate) name: Option<String>,
     pub(crate) features: Vec<Feature>,
     pub(crate) card: Scorecard,
 }
 
-/// Points by characteristic; each belongs to the feature in its place.
+/// The points for each characteristic. Each one belongs to the feature at the same index.
 #[derive(Clone, Debug)]
 pub(crate) struct Scorecard {
     base: i64,
@@ -74,7 +74,7 @@ pub(crate) struct Scorecard {
 
 #[derive(Clone, Debug)]
 struct Characteristic {
-    /// Where bands end, rising; a listed value is the band of its place.
+    /// The upper bounds of the bands, in ascending order. A listed value maps to the band at its index.
     upper_bounds: Vec<i64>,
     points: Vec<i64>,
     missing: i64,
@@ -82,7 +82,7 @@ struct Characteristic {
 }
 
 impl Scorecard {
-    /// The sum for a row of keys, and what each characteristic contributes.
+    /// Returns the total score for a row of keys, and writes each characteristic's contribution.
     pub(crate) fn sum(&self, row: &[i64], contributions: &mut [i64]) -> i64 {
         let mut sum = self.base;
         for ((characteristic, key), contribution) in self.characteristics.iter().zip(row).zip(contributions) {
@@ -99,7 +99,7 @@ impl Scorecard {
     }
 }
 
-/// Reads a file.
+/// Parses a scorecard file.
 pub(crate) fn read(text: &str) -> Result<ParsedScorecard, FileError> {
     let file: ScorecardFile = toml::from_str(text).map_err(|error| FileError::toml(text, &error))?;
     if file.characteristic.is_empty() {
@@ -141,7 +141,7 @@ impl CharacteristicFields {
             }
             (None, Some(values)) if !values.is_empty() => {
                 let points = values.values().map(|value| points(&field("values"), *value));
-                // The value in place n ends before n + 1.
+                // The band of the value at index n has the upper bound n + 1.
                 let upper_bounds = (1..values.len()).map(|end| i64::try_from(end).unwrap_or(i64::MAX)).collect();
                 (
                     FeatureKind::OneOf(values.keys().cloned().collect()),

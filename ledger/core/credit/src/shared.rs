@@ -1,18 +1,19 @@
-//! Facts that others share with the lender, and the consent that they stand on.
+//! Data that third parties share with the lender, and the consent that authorises it.
 //!
-//! Social insurance, a tax office, an employer or a landlord signs what it tells of a customer. A signed record is a JSON Web Token
-//! under `EdDSA` (Ed25519), with these claims:
+//! A source such as social insurance, a tax office, an employer or a landlord signs the data that it provides
+//! about a customer. A signed record is a JSON Web Token signed with `EdDSA` (Ed25519), with these claims:
 //!
-//! | claim | holds |
+//! | claim | content |
 //! |---|---|
-//! | `iss` | the source, as the policy names it |
-//! | `sub` | the customer, as the case names it |
-//! | `purpose` | what the customer agreed to |
-//! | `consent` | the consent's id: a UUID or a whole number |
-//! | `exp` | when the consent ends, in seconds since 1970 |
+//! | `iss` | the source, as named in the policy |
+//! | `sub` | the customer, as named in the case |
+//! | `purpose` | the purpose to which the customer consented |
+//! | `consent` | the consent's id: a UUID or an integer |
+//! | `exp` | the consent's expiry, in seconds since 1970 |
 //! | `facts` | features with their values |
 //!
-//! **Invariants.** Nothing of a record is used unless all of it holds. Whether a consent was withdrawn, the books know.
+//! **Invariants.** No part of a record is used unless all of it is valid. The ledger tracks whether a consent
+//! has been withdrawn.
 
 use crate::hash::RecordHash;
 use crate::schema::{FeatureReader, FeatureInput};
@@ -24,49 +25,49 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use std::collections::BTreeMap;
 
-/// The most signed records of one decision.
+/// The maximum number of signed records per decision.
 pub const SHARED_MAX: usize = 32;
-/// The longest record.
+/// The maximum size of a record.
 const RECORD_BYTES_MAX: usize = 64 << 10;
 
-/// Who may share facts, and which.
+/// A trusted source of shared data, and the features that it may provide.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct FactSource {
-    /// Its name, as its records bear it.
+    /// The source's name, as it appears in its records.
     pub name: String,
-    /// Its public key.
+    /// The source's public key.
     pub key: [u8; 32],
-    /// What consents must be for.
+    /// The purpose that consents must specify.
     pub purpose: String,
-    /// What it may tell; these features come from nobody else.
+    /// The features that it may provide. They are accepted from no other source.
     pub features: Vec<String>,
 }
 
-/// A record that a decision was made from.
+/// A record that was used in a decision.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ConsentedRecord {
-    /// The consent.
+    /// The consent's id.
     pub consent: u128,
-    /// The record, as it came.
+    /// The hash of the record as received.
     pub record: RecordHash,
 }
 
-/// Why a record is not used.
+/// The reason why a record is rejected.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SharedRecordError {
-    /// It is no signed record, or a claim is missing.
+    /// The record is malformed or lacks a claim.
     Malformed(String),
-    /// The policy trusts no such source.
+    /// The policy does not trust the source.
     UnknownSource(String),
-    /// Somebody else signed it, or it was changed.
+    /// The record was signed with another key or has been modified.
     Signature(String),
-    /// It is about somebody else.
+    /// The record is about a different customer.
     OtherCustomer(String),
-    /// The consent is for something else.
+    /// The consent is for a different purpose.
     OtherPurpose(String),
-    /// The consent is over.
+    /// The consent has expired.
     Expired(String),
-    /// The source may not tell this feature.
+    /// The source may not provide this feature.
     Feature(String),
 }
 
@@ -126,12 +127,12 @@ impl Consent {
     }
 }
 
-/// Checks a record, and puts its facts among the features.
+/// Verifies a record and adds its facts to the feature set.
 ///
-/// `customer` is whom the case is about, `now` the moment of the decision in seconds since 1970.
+/// `customer` is the subject of the case, and `now` is the time of the decision in seconds since 1970.
 ///
 /// # Errors
-/// The first thing that does not hold; then nothing of it was put.
+/// Returns the first check that failed. In that case nothing from the record was added.
 pub fn verify_record(
     record: &str,
     (sources, customer, now): (&[FactSource], &str, u64),

@@ -1,42 +1,42 @@
-//! Numbers as integers: a feature's [`FeatureValue`], and [`Points`] that are added up.
+//! Numbers represented as integers: a feature's [`FeatureValue`], and the [`Points`] that are summed.
 //!
-//! **Invariants.** No arithmetic on floats anywhere: a double is read from its text (to the nearest, as every JSON reader
-//! does) and from then on is its bits. Comparing two values compares the doubles, exactly.
+//! **Invariants.** There is no floating-point arithmetic. A double is parsed from text, rounding to nearest
+//! like any JSON parser, and is then handled only as bits. Comparing two values compares the doubles exactly.
 
 use core::fmt;
 
-/// What a feature is: a double, held as an integer of the same order, or missing.
+/// A feature's value: either a double, stored as an integer with the same ordering, or missing.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct FeatureValue(i64);
 
-/// `LightGBM` reads what is not farther from zero than its `1e-35f` as zero.
+/// `LightGBM` treats any magnitude up to its `1e-35f` as zero.
 const ZERO_MAX: i64 = 1.000_000_018_002_509_5e-35_f64.to_bits().cast_signed();
 
-/// The bits of a double below its sign.
+/// The mask for all bits of a double except the sign.
 const MAGNITUDE: u64 = u64::MAX >> 1;
 
-/// Why a text is no value of a feature.
+/// The reason why a text is not a valid feature value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum NotANumber {
-    /// It is written in another way.
+    /// The text is not a decimal number.
     Malformed,
-    /// It is beyond the largest double.
+    /// The number exceeds the range of a double.
     TooLarge,
 }
 
 impl FeatureValue {
-    /// Not known; below every number.
+    /// The missing value, which sorts below every number.
     pub const MISSING: FeatureValue = FeatureValue(i64::MIN);
-    /// Nothing, with either sign.
+    /// Zero, of either sign.
     pub const ZERO: FeatureValue = FeatureValue(0);
 
-    /// A double; a NaN is missing.
+    /// Converts a double. NaN becomes the missing value.
     pub fn new(double: f64) -> FeatureValue {
         let value = Self::ordered(double);
         if value.0.unsigned_abs() <= ZERO_MAX.unsigned_abs() { Self::ZERO } else { value }
     }
 
-    /// A double as a threshold: nothing near zero is rounded.
+    /// Converts a double for use as a threshold, without rounding small values to zero.
     pub(crate) fn ordered(double: f64) -> FeatureValue {
         if double.is_nan() {
             return Self::MISSING;
@@ -45,27 +45,27 @@ impl FeatureValue {
         FeatureValue(if double.is_sign_negative() { -magnitude } else { magnitude })
     }
 
-    /// Reads a decimal number such as `-12.5` or `3e4`.
+    /// Parses a decimal number such as `-12.5` or `3e4`.
     pub fn parse(text: &str) -> Result<FeatureValue, NotANumber> {
         Ok(Self::new(double(text)?))
     }
 
-    /// A whole number.
+    /// Converts an integer.
     pub fn from_integer(number: u32) -> FeatureValue {
         Self::new(f64::from(number))
     }
 
-    /// Whether it is not known.
+    /// Returns whether the value is missing.
     pub const fn is_missing(self) -> bool {
         self.0 == i64::MIN
     }
 
-    /// The integer that is compared.
+    /// Returns the integer used for comparisons.
     pub(crate) const fn key(self) -> i64 {
         self.0
     }
 
-    /// The bits of the double, one form for each value: zero has no sign, missing is the usual NaN.
+    /// Returns the canonical bits of the double. Zero has no sign, and the missing value is the standard NaN.
     pub const fn bits(self) -> u64 {
         if self.is_missing() {
             return 0x7ff8_0000_0000_0000;
@@ -74,7 +74,7 @@ impl FeatureValue {
         self.0.unsigned_abs() | sign
     }
 
-    /// The number where it is whole, not negative and fits 31 bits, as the code of a category must.
+    /// Returns the value as a category code if it is a non-negative integer that fits in 31 bits.
     pub fn code(self) -> Option<u32> {
         let double = f64::from_bits(self.bits());
         let code = Points::scale_to_integer(double, 0)?;
@@ -83,7 +83,7 @@ impl FeatureValue {
     }
 }
 
-/// Reads a finite double; the names that Rust reads (`inf`, `nan`) are none.
+/// Parses a finite double. Rejects the special names that Rust accepts (`inf`, `nan`).
 pub(crate) fn double(text: &str) -> Result<f64, NotANumber> {
     let is_decimal = |byte: u8| byte.is_ascii_digit() || matches!(byte, b'+' | b'-' | b'.' | b'e' | b'E');
     if !text.bytes().all(is_decimal) {
@@ -94,7 +94,7 @@ pub(crate) fn double(text: &str) -> Result<f64, NotANumber> {
 }
 
 impl fmt::Display for FeatureValue {
-    /// The shortest decimal that is read as the same value.
+    /// Writes the shortest decimal that parses to the same value.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if self.is_missing() { f.pad("missing") } else { write!(f, "{}", f64::from_bits(self.bits())) }
     }
@@ -106,53 +106,54 @@ impl fmt::Debug for FeatureValue {
     }
 }
 
-/// A score or a part of one, in units of 10^-10.
+/// A score or a component of one, in units of 10^-10.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Points(i64);
 
-/// How many decimals [`Points`] have.
+/// The number of decimal places in [`Points`].
 const DECIMALS: usize = 10;
 
 impl Points {
-    /// Nothing.
+    /// Zero.
     pub const ZERO: Points = Points(0);
     /// One.
     pub const ONE: Points = Points(10_000_000_000);
-    /// The most that one tree or one characteristic may give: a thousand of them fit.
+    /// The maximum contribution of one tree or characteristic. A thousand of them can be summed without
+    /// overflow.
     pub const PART_MAX: Points = Points(900_000 * Self::ONE.0);
 
-    /// So many units of 10^-10.
+    /// Creates points from units of 10^-10.
     pub const fn new(units: i64) -> Points {
         Points(units)
     }
 
-    /// The units of 10^-10.
+    /// Returns the value in units of 10^-10.
     pub const fn get(self) -> i64 {
         self.0
     }
 
-    /// The nearest points to a double, half to even; `None` beyond [`Self::PART_MAX`].
+    /// Converts a double, rounding half to even. Returns `None` beyond [`Self::PART_MAX`].
     pub fn from_f64(double: f64) -> Option<Points> {
         let points = Points(Self::scale_to_integer(double, 10)?);
         (points.0.unsigned_abs() <= Self::PART_MAX.0.unsigned_abs()).then_some(points)
     }
 
-    /// Reads a decimal, to the nearest points.
+    /// Parses a decimal, rounding to the nearest unit.
     pub fn parse(text: &str) -> Option<Points> {
         Self::scale_to_integer(double(text).ok()?, 10).map(Points)
     }
 
-    /// How far two are from each other.
+    /// Returns the absolute difference between two values.
     pub const fn distance(self, other: Points) -> u64 {
         self.0.abs_diff(other.0)
     }
 
-    /// `double` times ten to the `decimals`, rounded half to even, worked out in integers.
+    /// Computes `double` times ten to the power `decimals` in integer arithmetic, rounding half to even.
     fn scale_to_integer(double: f64, decimals: u32) -> Option<i64> {
         let bits = double.to_bits() & MAGNITUDE;
         let (exponent, fraction) = (bits >> 52, bits & ((1 << 52) - 1));
         let mantissa = if exponent == 0 { fraction } else { fraction | (1 << 52) };
-        // The double is mantissa * 2^(exponent - 1075); 87 bits are the most that the product takes.
+        // The double is mantissa * 2^(exponent - 1075). The product needs at most 87 bits.
         let product = u128::from(mantissa) * 10_u128.pow(decimals);
         let exponent = i64::try_from(exponent.max(1)).ok()? - 1_075;
         let shift = u32::try_from(exponent.unsigned_abs()).ok()?;
@@ -172,7 +173,7 @@ impl Points {
 }
 
 impl fmt::Display for Points {
-    /// A decimal without zeros at its end.
+    /// Writes a decimal without trailing zeros.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (units, one) = (self.0.unsigned_abs(), Self::ONE.0.unsigned_abs());
         let sign = if self.0 < 0 { "-" } else { "" };

@@ -1,4 +1,4 @@
-//! Models that `LightGBM` made, on rows that it scored: see `check/models.py`, which writes both.
+//! Tests against models trained by `LightGBM` and rows that it scored. `check/models.py` generates both.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -7,7 +7,7 @@ mod common;
 use common::{cells, crate_dir, score_rows};
 use fen_credit::{FeatureKind, Model};
 
-/// Every row of every file, in all formats and with all rules for missing values.
+/// Checks every row of every file, covering all formats and all rules for missing values.
 #[test]
 fn scores_match_lightgbm() {
     let mut models = 0;
@@ -49,7 +49,8 @@ fn model_file_declares_its_features() {
     assert!(!read("regression-4.7.0.txt").is_probability());
 }
 
-/// A file that was cut anywhere is refused, and one that ends within its last list of parameters still is a whole model.
+/// A truncated file is rejected, unless it ends within its final parameter list, where the model is still
+/// complete.
 #[test]
 fn truncated_files_are_rejected_with_location() {
     let original = std::fs::read_to_string(crate_dir("tests/models").join("named-4.7.0.txt")).unwrap();
@@ -59,7 +60,7 @@ fn truncated_files_are_rejected_with_location() {
         let Some(truncated) = original.get(..cut) else { continue };
         match Model::read(truncated.as_bytes()) {
             Err(error) => assert!(!error.message.is_empty()),
-            // Saved by another program than Python's, it has no such last line.
+            // A model that was not saved from Python lacks this last line.
             Ok(_) => assert!(truncated.trim_end().ends_with("end of parameters") || truncated.ends_with("]]"), "{cut}"),
         }
     }
@@ -103,7 +104,7 @@ fn unsupported_models_are_rejected_by_field() {
     ] {
         assert_eq!(Model::read(bytes).unwrap_err().to_string(), expected_message);
     }
-    // An editor on Windows changes line ends and adds a mark; the model is the same.
+    // A Windows editor changes line endings and adds a byte order mark, which must not change the model.
     let windows = format!("\u{feff}{}", original.replace('\n', "\r\n"));
     let table = std::fs::read_to_string(crate_dir("tests/models").join("plain-4.7.0.csv")).unwrap();
     let model = Model::read(windows.as_bytes()).unwrap();
@@ -111,7 +112,7 @@ fn unsupported_models_are_rejected_by_field() {
     assert_eq!(cells("a,\"b, \"\"c\"\"\",").len(), 3);
 }
 
-/// Any changed character gives a model or a fault, never a panic, and the model can be used.
+/// Changing any character yields either a usable model or an error, never a panic.
 #[test]
 fn corrupted_files_never_panic() {
     let original = std::fs::read(crate_dir("tests/models").join("named-4.7.0.txt")).unwrap();

@@ -1,4 +1,4 @@
-//! Policies around scorecards: what is decided, why, and what is refused.
+//! Tests of policies built on scorecards: decisions, their reasons, and invalid input.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -109,7 +109,7 @@ fn only_small_amounts_are_approved_automatically() {
 fn reasons_support_the_outcome() {
     let decider = decider(POLICY).unwrap();
     let rejected = decide(&decider, "3", "rent", None);
-    // Against the middle of 5 to 35 and of 20 to 40 points.
+    // Contributions are relative to the midpoints of 5 to 35 and 20 to 40 points.
     let reasons: Vec<_> =
         rejected.reasons.iter().map(|reason| (reason.feature, reason.value.as_str(), reason.description)).collect();
     assert_eq!(reasons, [("months_employed", "3", None)]);
@@ -142,7 +142,7 @@ fn challenger_shadows_or_decides_its_share() {
     assert_eq!((decision.outcome, decision.model), (PolicyOutcome::Refer, other.model));
     assert_eq!(decision.shadow.unwrap().outcome, PolicyOutcome::Approve);
 
-    // A share of the subjects, the same ones each time.
+    // The challenger decides a share of the subjects, always the same ones.
     let half = with("\"25\"");
     let mut reader = FeatureReader::new(half.schema());
     reader.put("home", FeatureInput::Text("own"));

@@ -1,4 +1,5 @@
-//! Facts that others signed: used while the consent stands, and refused by name where anything does not hold.
+//! Tests of signed third-party data. It is used while the consent is valid, and rejected with a specific
+//! reason if any check fails.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -24,7 +25,7 @@ values = { own = 2, rent = 1 }
 const CLAIMS: &str = r#"{"iss":"social-insurance","sub":"77","purpose":"credit","exp":1800000000,
     "consent":"0192f0a1-0000-7000-8000-000000000001","facts":{"months_insured":31}}"#;
 
-/// A moment while the consent stands.
+/// A time at which the consent is valid.
 const NOW: u64 = 1_790_000_000;
 
 fn key(seed: u8) -> Ed25519KeyPair {

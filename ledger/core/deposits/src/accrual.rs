@@ -1,7 +1,8 @@
-//! What one period earns, exactly, and rounded once.
+//! Calculates one period's interest exactly and rounds it once.
 //!
-//! Every figure is a whole number over [`Sums::one`], which stands for one minor unit and grows by the same factor each time
-//! that interest is compounded. So there is no fraction to bring to lowest terms, however often that happens.
+//! Every value is an integer numerator over [`Sums::one`], which represents one minor unit and grows by a
+//! constant factor each time interest is compounded. No fraction ever needs reducing, however often that
+//! happens.
 
 use crate::flow::{Flow, unfinished_from, within};
 use crate::rate::{AnnualRate, Scale};
@@ -13,62 +14,62 @@ use crate::terms::{
 use fen_terms::{Day, Money};
 use num_bigint::{BigInt, Sign};
 
-/// A stretch of days after which interest is rounded.
+/// A range of days at the end of which interest is rounded.
 pub(crate) struct RoundingPeriod<'a> {
     pub(crate) terms: &'a DepositTerms,
     pub(crate) scale: &'a Scale,
     pub(crate) flow: &'a Flow,
-    /// The first day of the deposit: averages begin here.
+    /// The deposit's opening date, from which averages start.
     pub(crate) opened_on: Day,
     pub(crate) from: Day,
     /// The first day of the next period.
     pub(crate) to: Day,
-    /// The days within at which interest begins to earn interest, and `to`.
+    /// The compounding dates within the period, followed by `to`.
     pub(crate) compounded_on: Vec<Day>,
-    /// The day whose rate counts for all of it, where one does.
+    /// The date whose rate applies to the whole period, if a single rate does.
     pub(crate) rate_date: Day,
     /// Posted interest that earns interest, in minor units.
     pub(crate) earning: i128,
 }
 
-/// What a period bore, in minor units.
+/// The interest of a period, in minor units.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct Earned {
-    /// Interest on what was there; below zero at a negative rate.
+    /// Interest on the credit balance. It is negative at a negative rate.
     pub(crate) on_credit: i128,
-    /// Interest on what was overdrawn; never above zero.
+    /// Interest on the overdrawn balance. It is never positive.
     pub(crate) on_overdraft: i128,
 }
 
-/// The interest of a period so far.
+/// The running interest totals of a period.
 struct Sums {
     /// One minor unit.
     one: BigInt,
-    /// One minor unit over the days that an average is taken over.
+    /// One minor unit divided by the number of days in the average.
     one_per_day: BigInt,
-    /// Interest of this period that earns interest by now, by the tier that bore it, over `one`.
+    /// This period's interest that has been compounded so far, by the tier that earned it, over `one`.
     compounded: Vec<BigInt>,
-    /// The same of what was overdrawn.
+    /// The compounded overdraft interest, over `one`.
     compounded_overdraft: BigInt,
-    /// By tier, over `one` times the scale's denominator.
+    /// The interest by tier, over `one` times the scale's denominator.
     tiers: Vec<BigInt>,
-    /// On what was overdrawn, over the same.
+    /// The overdraft interest, over the same denominator.
     overdraft: BigInt,
-    /// How all of this comes about, where that is asked for.
+    /// The calculation breakdown, if requested.
     breakdown: Option<BreakdownWriter>,
 }
 
-/// Lines of a [`Reckoning`](crate::Reckoning) that are being written.
+/// Collects the lines of a [`InterestBreakdown`](crate::InterestBreakdown).
 struct BreakdownWriter {
-    /// The first day that the present line is not about.
+    /// The exclusive end date of the current line.
     until: Day,
-    /// How many days it is about, as the terms count them.
+    /// The number of days in the current line, by the day count of the terms.
     days: i64,
     lines: Vec<BreakdownLine>,
 }
 
 impl Sums {
-    /// Lets all interest so far earn interest.
+    /// Compounds all interest accrued so far.
     fn compound(&mut self, scale: &Scale) {
         self.compounded.clone_from(&self.tiers);
         self.compounded_overdraft.clone_from(&self.overdraft);
@@ -78,7 +79,8 @@ impl Sums {
         }
     }
 
-    /// Adds a line, if lines are asked for: an amount over `one`, and what it bore over `one` times the scale's denominator.
+    /// Adds a breakdown line, if requested. The amount is over `one`, and its interest is over `one` times
+    /// the scale's denominator.
     fn add_line(
         &mut self,
         from: Day,
@@ -99,7 +101,7 @@ impl Sums {
 }
 
 impl Sums {
-    /// What rounding a day changes belongs to its last line.
+    /// Adds a day's rounding difference to its last line.
     fn round_last(&mut self, rounding_difference: &BigInt, scale: &Scale) {
         let one = &self.one * &scale.denominator;
         if let Some(line) = self.breakdown.as_mut().and_then(|breakdown| breakdown.lines.last_mut()) {
@@ -108,7 +110,8 @@ impl Sums {
     }
 }
 
-/// A fraction in whole millionths, half away from zero; what no deposit reaches ends there.
+/// Converts a fraction to millionths, rounding half away from zero. Saturates at a value that no deposit
+/// reaches.
 fn millionths(numerator: &BigInt, denominator: &BigInt) -> i128 {
     let half = if numerator.sign() == Sign::Minus { -denominator } else { denominator.clone() };
     let rounded = (numerator * 2_000_000 + half) / (denominator * 2);
@@ -116,17 +119,19 @@ fn millionths(numerator: &BigInt, denominator: &BigInt) -> i128 {
 }
 
 impl RoundingPeriod<'_> {
-    /// What the period bears; `None` beyond 128 bits.
+    /// Returns the period's interest, or `None` if it overflows 128 bits.
     pub(crate) fn earned(&self) -> Option<Earned> {
         self.rounded(&self.sum_interest(None)?)
     }
 
-    /// How that comes about: a line for each part of a balance and stretch of days that bore alike, or for each day.
+    /// Returns the breakdown: one line per balance part and per run of days with the same interest, or per
+    /// day.
     pub(crate) fn breakdown_lines(&self, each_day: bool) -> Option<Vec<BreakdownLine>> {
         self.sum_interest(Some(each_day))?.breakdown.map(|breakdown| breakdown.lines)
     }
 
-    /// All interest of the period, exactly; with its lines where `told` says whether each day has its own.
+    /// Sums the period's interest exactly. If `breakdown` is set, also collects lines, and its value selects
+    /// one line per day.
     fn sum_interest(&self, breakdown: Option<bool>) -> Option<Sums> {
         let average_days = match self.terms.balance {
             BalanceRule::Average => self.average_days(),
@@ -164,7 +169,7 @@ impl RoundingPeriod<'_> {
         Some(sums)
     }
 
-    /// No interest yet, over parts in which an average of so many days is a whole number.
+    /// Returns zeroed totals, scaled so that an average over `average_days` is an integer.
     fn sums(&self, average_days: i128) -> Sums {
         let unit_denominator = BigInt::from(self.terms.rounding.to.divisor());
         let changed = self.terms.changes.iter().map(|change| change.tiers.len());
@@ -180,12 +185,12 @@ impl RoundingPeriod<'_> {
         }
     }
 
-    /// The days that an average is taken over.
+    /// Returns the number of days in the average.
     fn average_days(&self) -> i128 {
         i128::from(self.from.max(self.opened_on).days_until(self.to).max(1))
     }
 
-    /// What counts from which day on; an average as the sum of its days.
+    /// Returns the interest-bearing balance from each date on. An average is given as the sum over its days.
     fn bearing_balances(&self, average_days: i128) -> Vec<(Day, BigInt)> {
         match self.terms.balance {
             BalanceRule::Average => {
@@ -199,7 +204,7 @@ impl RoundingPeriod<'_> {
         }
     }
 
-    /// Whether the average reaches the minimum, where that is asked for.
+    /// Returns whether the average balance reaches the minimum, if the terms require that.
     fn has_minimum(&self) -> bool {
         match self.terms.minimum {
             Some(minimum) if minimum.by == MinimumBy::Average => {
@@ -210,7 +215,7 @@ impl RoundingPeriod<'_> {
         }
     }
 
-    /// Stretches of days that bear alike, or each day.
+    /// Splits a range into runs of days with the same interest, or into single days.
     fn intervals(&self, bearing_balances: &[(Day, BigInt)], from: Day, to: Day, each_day: bool) -> Vec<(Day, Day)> {
         let mut starts = vec![from];
         starts.extend(within(bearing_balances, |(day, _)| *day, from, to).iter().map(|(day, _)| *day));
@@ -229,7 +234,7 @@ impl RoundingPeriod<'_> {
         starts.iter().copied().zip(ends).collect()
     }
 
-    /// The rates of a day.
+    /// Returns the rates that apply on a day.
     fn rates(&self, day: Day) -> &[Tier] {
         let day = match self.terms.change_rule {
             ChangeRule::ByDays => day,
@@ -239,8 +244,8 @@ impl RoundingPeriod<'_> {
         effective.map_or(&self.terms.tiers, |change| &change.tiers)
     }
 
-    /// Adds what an amount and the interest on it bear. Interest that is not posted is not in the balance: it reaches no
-    /// tier and no minimum, and earns the rate of the tier that bore it.
+    /// Adds the interest on an amount and on its compounded interest. Unposted interest is not part of the
+    /// balance: it counts towards no tier or minimum, and earns the rate of the tier that produced it.
     fn add_credit(&self, sums: &mut Sums, amount: &BigInt, day: Day, ticks: i64) -> Option<()> {
         let units = |money: Money| BigInt::from(money.get()) * &sums.one;
         let mut balance = amount * &sums.one_per_day + self.earning * &sums.one;
@@ -272,7 +277,8 @@ impl RoundingPeriod<'_> {
             }
         };
         let tier_interest = parts.into_iter().map(|(index, part)| {
-            // A rate that has fewer tiers now leaves the interest of those above to its last one.
+            // If the current rates have fewer tiers, interest from the higher tiers earns the rate of the
+            // last one.
             let rate = rates.get(index).or(rates.last()).map_or(AnnualRate::ZERO, |tier| tier.annual_rate);
             let interest = &part * self.scale.factor(rate, ticks);
             if part.sign() != Sign::NoSign {
@@ -311,7 +317,7 @@ impl RoundingPeriod<'_> {
         Some(())
     }
 
-    /// A day's interest, rounded, in the same parts as before.
+    /// Rounds one day's interest, keeping the same denominator.
     fn rounded_day(&self, sums: &Sums, interest: &BigInt) -> Option<BigInt> {
         let rounding = self.terms.rounding;
         let denominator = &sums.one * &self.scale.denominator;
@@ -337,7 +343,8 @@ impl RoundingPeriod<'_> {
     }
 }
 
-/// What an amount bears over so many ticks at the rates of a day, rounded; `None` beyond 128 bits.
+/// Returns the rounded interest on an amount over `ticks` at the rates of a day, or `None` if it overflows
+/// 128 bits.
 pub(crate) fn simple_interest(terms: &DepositTerms, amount: i128, on: Day, ticks: i64) -> Option<i128> {
     let period = RoundingPeriod {
         terms,
@@ -355,7 +362,7 @@ pub(crate) fn simple_interest(terms: &DepositTerms, amount: i128, on: Day, ticks
     Some(period.rounded(&sums)?.on_credit)
 }
 
-/// What counts on a day.
+/// Returns the interest-bearing balance on a day.
 fn amount_on(balances: &[(Day, BigInt)], day: Day) -> BigInt {
     let passed = balances.partition_point(|(from, _)| *from <= day);
     passed
@@ -364,7 +371,7 @@ fn amount_on(balances: &[(Day, BigInt)], day: Day) -> BigInt {
         .map_or(BigInt::ZERO, |(_, amount)| amount.clone())
 }
 
-/// Every rate that terms name.
+/// Iterates over all rates in the terms.
 pub(crate) fn rates(terms: &DepositTerms) -> impl Iterator<Item = AnnualRate> {
     let tiers = terms.tiers.iter().chain(terms.changes.iter().flat_map(|change| &change.tiers));
     tiers.map(|tier| tier.annual_rate).chain(terms.overdraft.iter().map(|overdraft| overdraft.annual_rate))

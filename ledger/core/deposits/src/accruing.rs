@@ -1,13 +1,15 @@
-//! What deposits earn between two postings, by sums that add up over accounts.
+//! Interest accrued on deposits between postings, computed from sums that are additive across accounts.
 //!
-//! A general ledger shows interest that is earned and not posted. It is simple interest on what stood at the end of each day, by
-//! the rates of that day: so balances with the same terms can be added up first, and a day of all of them is one multiplication
-//! for each tier. A new rate costs nothing as long as the tiers begin where they did.
+//! The general ledger shows interest that is accrued but not posted. It is simple interest on each end-of-day
+//! balance at that day's rates. Balances with the same terms can therefore be summed first, and one day for
+//! all of them takes one multiplication per tier. A rate change costs nothing as long as the tier thresholds
+//! stay the same.
 //!
-//! **Invariant.** Exact and linear: the sum of what accounts earned is what their sum earned, on any day and in any order.
+//! **Invariant.** The calculation is exact and linear: the sum of the accounts' interest equals the interest
+//! on their sum, on any day and in any order.
 //!
-//! **Deliberately absent.** Compounding within a period, averages, a month's lowest balance, rates of an account's first months: their
-//! difference to this comes with the posting.
+//! **Not implemented, by design.** Compounding within a period, average balances, a month's lowest balance,
+//! and introductory rates. The difference that they make is recognised at posting.
 
 use crate::count::Counting;
 use crate::exact::ExactInterest;
@@ -17,16 +19,16 @@ use fen_terms::{Day, DayCount};
 use num_bigint::{BigInt, BigUint, Sign};
 use smallvec::{SmallVec, smallvec};
 
-/// Balances of any number of accounts, by the tier whose rate they bear.
+/// The total balances of any number of accounts, by the tier whose rate applies.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Shares {
     tiers: SmallVec<[i128; 2]>,
-    /// Never above zero.
+    /// The overdrawn total. It is never positive.
     overdrawn: i128,
 }
 
 impl Shares {
-    /// Adds other balances, or takes them away.
+    /// Adds or subtracts other balances.
     pub fn add(&mut self, other: &Self, is_addition: bool) {
         if self.tiers.len() < other.tiers.len() {
             self.tiers.resize(other.tiers.len(), 0);
@@ -40,13 +42,13 @@ impl Shares {
         self.overdrawn = changed(self.overdrawn, other.overdrawn);
     }
 
-    /// Whether nothing is there that could earn.
+    /// Returns whether all balances are zero.
     pub fn is_nothing(&self) -> bool {
         self.overdrawn == 0 && self.tiers.iter().all(|sum| *sum == 0)
     }
 }
 
-/// Interest that was earned and is not posted, exactly.
+/// Exact interest that has accrued but is not posted.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Accrued {
     on_credit: ExactInterest,
@@ -54,28 +56,28 @@ pub struct Accrued {
 }
 
 impl Accrued {
-    /// Adds other interest, or takes it away.
+    /// Adds or subtracts other accrued interest.
     pub fn add(&mut self, other: &Self, is_addition: bool) {
         self.on_credit.add_sum(&other.on_credit, is_addition);
         self.on_overdraft.add_sum(&other.on_overdraft, is_addition);
     }
 }
 
-/// How balances with the same terms accrue.
+/// The accrual calculator for balances with the same terms.
 #[derive(Debug)]
 pub struct Accruing<'a> {
-    /// What was agreed.
+    /// The deposit terms.
     pub terms: &'a DepositTerms,
 }
 
 impl Accruing<'_> {
-    /// The rates in force on a day.
+    /// Returns the rates in effect on a day.
     fn rates(&self, day: Day) -> &[Tier] {
         let effective = self.terms.changes.iter().rev().find(|change| change.on <= day);
         effective.map_or(&self.terms.tiers, |change| &change.tiers)
     }
 
-    /// What a balance bears at the end of a day, by tier.
+    /// Splits an end-of-day balance into its interest-bearing parts by tier.
     pub fn shares(&self, balance: i128, day: Day) -> Shares {
         let signed = |money: fen_terms::Money| i128::try_from(money.get()).unwrap_or(i128::MAX);
         if balance <= 0 {
@@ -110,7 +112,8 @@ impl Accruing<'_> {
         Shares { tiers, overdrawn: 0 }
     }
 
-    /// What they earn from one day to another, on which their tiers begin where they did on the first.
+    /// Returns the interest on these balances between two dates. The tier thresholds must not change in that
+    /// range.
     pub fn earned(&self, shares: &Shares, from: Day, to: Day) -> Accrued {
         let mut accrued = Accrued::default();
         if from >= to || shares.is_nothing() {
@@ -137,14 +140,15 @@ impl Accruing<'_> {
         accrued
     }
 
-    /// What one account earned from a day to another, of balances that each begin on a day, in their order.
+    /// Returns one account's interest between two dates, given its balances in order, each with its start
+    /// date.
     pub fn earned_by(&self, balances: &[(Day, i128)], from: Day, to: Day) -> Accrued {
         let mut accrued = Accrued::default();
         let ends = balances.iter().skip(1).map(|(day, _)| *day).chain([to]);
         for ((starts_on, balance), ends) in balances.iter().zip(ends) {
             let (mut start, end) = ((*starts_on).max(from), ends.min(to));
             while start < end {
-                // Tiers that begin elsewhere part a balance anew.
+                // A change of tier thresholds requires splitting the balance again.
                 let change_dates = self.terms.changes.iter().map(|change| change.on);
                 let next = change_dates.filter(|on| *on > start && *on < end).min().unwrap_or(end);
                 accrued.add(&self.earned(&self.shares(*balance, start), start, next), true);
@@ -154,7 +158,7 @@ impl Accruing<'_> {
         accrued
     }
 
-    /// Interest on what is there and on what is overdrawn in whole minor units, towards zero.
+    /// Converts credit and overdraft interest to minor units, rounding towards zero.
     pub fn in_minor_units(&self, accrued: &Accrued) -> (i128, i128) {
         let one = BigUint::from(PARTS) * 100_u8 * self.terms.effective_day_count().ticks_per_year();
         let truncate = |exact: &ExactInterest| {
@@ -165,13 +169,14 @@ impl Accruing<'_> {
         (truncate(&accrued.on_credit), truncate(&accrued.on_overdraft))
     }
 
-    /// Whether the tiers of two days begin at the same amounts.
+    /// Returns whether two days have the same tier thresholds.
     pub fn has_same_tiers(&self, one: Day, other: Day) -> bool {
         let thresholds = |day| self.rates(day).iter().map(|tier| tier.above);
         thresholds(one).eq(thresholds(other))
     }
 
-    /// Whether all that was earned before a day is the same by later terms, which differ in nothing but rates from then on.
+    /// Returns whether newer terms leave all interest before `today` unchanged, because they differ only in
+    /// rates from that day on.
     pub fn goes_on_as(&self, later: &DepositTerms, today: Day) -> bool {
         let existing_count = self.terms.changes.len();
         let Some(new) = later.changes.get(existing_count..) else { return false };
@@ -182,7 +187,8 @@ impl Accruing<'_> {
             && new.iter().all(|change| change.on >= today)
     }
 
-    /// Ticks that can be added up, whatever lies between: months have 30 days where the terms count months.
+    /// Returns a day's position in ticks, which are additive over any range. Months have 30 days if the terms
+    /// count months.
     fn clock(&self, day: Day) -> i64 {
         let count = match self.terms.effective_day_count() {
             Counting::Months | Counting::Days(DayCount::BondBasis) => Counting::Days(DayCount::Thirty360),
@@ -191,7 +197,7 @@ impl Accruing<'_> {
         count.ticks(Day::MIN, day, day, Day::MIN)
     }
 
-    /// The first day whose interest is still to be posted, after a posting on a day.
+    /// Returns the first day with unposted interest after a posting on `posted_on`.
     pub fn goes_on_from(&self, posted_on: Day) -> Day {
         let default_booking = self.terms.posting.last_day.map_or(Booked::NextDay, |_| Booked::LastDay);
         match self.terms.posting.booked.unwrap_or(default_booking) {
@@ -238,7 +244,8 @@ mod tests {
             one_by_one.add(&calculator.earned_by(&[(from, balance)], from, to), true);
         }
         assert_eq!(calculator.earned(&sum, from, to), one_by_one);
-        // 1,500.00 at 1 and 2 % and 10,000.00 at 3.65 and 7.3 %, ten days each; 200.00 overdrawn for twenty days.
+        // 1,500.00 at 1 and 2 % and 10,000.00 at 3.65 and 7.3 %, for ten days each, and 200.00 overdrawn for
+        // twenty days.
         assert_eq!(calculator.in_minor_units(&one_by_one), (123 + 3_000, -200));
         sum.add(&sum.clone(), false);
         assert!(sum.is_nothing());

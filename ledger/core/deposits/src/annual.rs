@@ -1,51 +1,52 @@
-//! The yield a year, as the United States' Regulation DD states it in its Appendix A, exactly.
+//! The exact annual percentage yield, as defined in Appendix A of US Regulation DD.
 
 use core::cmp::Ordering;
 use core::fmt;
 use num_bigint::BigUint;
 
-/// The days of a year by that rule, in leap years too.
+/// The number of days in a year under that rule, including leap years.
 pub(crate) const DAYS_PER_YEAR: u32 = 365;
 
-/// An average balance: the sum of each day's, over the days.
+/// An average balance, as the sum of the daily balances and the number of days.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Average {
     pub(crate) sum: i128,
     pub(crate) days: u32,
 }
 
-/// A yield in hundredths of a per cent a year, rounded half up: 5.39 % is 539.
+/// An annual yield in hundredths of a per cent, rounded half up: 5.39 % is 539.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct AnnualYield(i64);
 
 impl AnnualYield {
-    /// The hundredths of a per cent.
+    /// Returns the yield in hundredths of a per cent.
     pub const fn hundredths(self) -> i64 {
         self.0
     }
 
-    /// `(1 + interest / balance) ^ (365 / days) - 1`. `None` where nothing was there, all was lost, or beyond a million times
-    /// the balance a year.
+    /// Computes `(1 + interest / balance) ^ (365 / days) - 1`. Returns `None` if the balance was zero, was
+    /// entirely lost, or grows more than a millionfold a year.
     pub(crate) fn compound(interest: i128, balance: Average, days: u32) -> Option<AnnualYield> {
         let after = balance.sum.checked_add(interest.checked_mul(i128::from(balance.days))?)?;
         let common = gcd(DAYS_PER_YEAR, days);
         Self::from_growth(balance.sum, after, (DAYS_PER_YEAR / common, days / common))
     }
 
-    /// `(1 + interest / balance / days x days of a period) ^ periods - 1`: of less than one of the `periods` of a year in which
-    /// interest compounds, whose rate is not compounded within it. Part II, B of the appendix.
+    /// Computes `(1 + interest / balance / days x days of a period) ^ periods - 1`. This applies to a span
+    /// shorter than one of the year's compounding `periods`, within which the rate does not compound. See
+    /// Part II, B of the appendix.
     pub(crate) fn within_period(interest: i128, balance: Average, periods: u32) -> Option<AnnualYield> {
         let before = balance.sum.checked_mul(i128::from(periods))?;
         let after = before.checked_add(interest.checked_mul(i128::from(DAYS_PER_YEAR))?)?;
         Self::from_growth(before, after, (periods, 1))
     }
 
-    /// `(after / before) ^ (times / days) - 1`.
+    /// Computes `(after / before) ^ (times / days) - 1`.
     fn from_growth(before: i128, after: i128, (times, days): (u32, u32)) -> Option<AnnualYield> {
         let above_zero = |sum: i128| u128::try_from(sum).ok().filter(|sum| *sum > 0).map(BigUint::from);
         let (before, after) = (above_zero(before)?, above_zero(after)?);
         let (before, after) = (before.pow(times), after.pow(times));
-        // In half hundredths of a per cent: whether a year's growth is at least so much.
+        // Tests whether a year's growth is at least the given number of half hundredths of a per cent.
         let reaches = |half_hundredths: i64| -> bool {
             let Ok(growth) = u64::try_from(half_hundredths.saturating_add(ONE)) else { return true };
             let threshold = BigUint::from(growth).pow(days) * &before;
@@ -62,14 +63,14 @@ impl AnnualYield {
         Some(AnnualYield((low + 1).div_euclid(2)))
     }
 
-    /// `interest / balance x 365 / days`: the rate itself, for deposits that pay their interest out.
+    /// Computes `interest / balance x 365 / days`, the simple rate, for deposits that pay out their interest.
     pub(crate) fn simple(interest: i128, balance: Average, days: u32) -> Option<AnnualYield> {
         if balance.sum <= 0 {
             return None;
         }
         let numerator =
             interest.checked_mul(i128::from(ONE) * i128::from(DAYS_PER_YEAR) * i128::from(balance.days))?;
-        // Twice the hundredths, rounded down; then halved upwards.
+        // Compute twice the hundredths, rounded down, then halve and round up.
         let halves = numerator.div_euclid(balance.sum.checked_mul(i128::from(days))?);
         i64::try_from((halves + 1).div_euclid(2)).ok().map(AnnualYield)
     }
@@ -87,7 +88,7 @@ fn gcd(mut a: u32, mut b: u32) -> u32 {
 }
 
 impl fmt::Display for AnnualYield {
-    /// Per cent with two decimals.
+    /// Writes a percentage with two decimals.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.0 < 0 { "-" } else { "" };
         let hundredths = self.0.unsigned_abs();

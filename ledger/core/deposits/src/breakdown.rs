@@ -1,7 +1,8 @@
-//! How interest comes about: each posting with the balances, days and rates behind it, for people who reckon after it.
+//! The interest breakdown: each posting with the balances, days and rates behind it, so that users can verify
+//! the calculation.
 //!
-//! **Invariant.** What the lines of a posting bore adds up to it, but for its rounding: they are written down by the same code that
-//! earns the interest.
+//! **Invariant.** A posting's lines sum to its amount except for rounding, because the code that calculates
+//! the interest also produces the lines.
 
 use crate::interval::tax;
 use crate::rate::AnnualRate;
@@ -12,38 +13,39 @@ use crate::terms::{Deposit, TakenBack};
 use fen_terms::Day;
 use std::borrow::Cow;
 
-/// How one posting of interest comes about.
+/// The breakdown of one interest posting.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct InterestBreakdown {
     /// The first day of its period.
     pub from: Day,
-    /// The first day after it.
+    /// The first day after the period.
     pub to: Day,
-    /// The day that it is booked on.
+    /// The booking date.
     pub on: Day,
-    /// The interest, in minor units; below zero where the holder owes it.
+    /// The interest in minor units. Negative if the holder owes it.
     pub interest: i128,
-    /// Tax that is kept back of it.
+    /// Tax withheld from the interest.
     pub tax: i128,
-    /// What it comes from, by day.
+    /// The underlying lines in date order.
     pub lines: Vec<BreakdownLine>,
 }
 
-/// How all interest of a deposit comes about, period by period; with a line for each day if that is asked for. Late bookings count
-/// from their value dates. A part that was taken out early is one posting: what it earned by the terms for that, less what it was paid
-/// before, which has a line without days. Always `Some`: the first release told nothing of such parts.
+/// Returns the breakdown of a deposit's interest by period, with one line per day if `each_day` is set.
+/// Backdated entries count from their value dates. An early withdrawal is one posting: its interest under the
+/// early withdrawal terms, less the interest already paid on it, which appears as a line with no days. Always
+/// returns `Some`. The first release returned `None` for early withdrawals.
 ///
 /// # Errors
-/// As [`interest()`](crate::interest()).
+/// Same as [`interest()`](crate::interest()).
 pub fn breakdown(deposit: &Deposit, each_day: bool) -> Result<Option<Vec<InterestBreakdown>>, DepositStatus> {
     breakdown_with_reversals(deposit, &[], each_day).map(Some)
 }
 
-/// The same, some of whose movements are payments that were taken back, as [`interest_with_taken_back()`](crate::interest_with_taken_back())
-/// has them.
+/// Returns the breakdown for a deposit whose movements include reversed payments, as in
+/// [`interest_with_taken_back()`](crate::interest_with_taken_back()).
 ///
 /// # Errors
-/// As [`interest()`](crate::interest()).
+/// Same as [`interest()`](crate::interest()).
 pub fn breakdown_with_reversals(
     deposit: &Deposit,
     reversals: &[TakenBack],
@@ -81,7 +83,7 @@ pub fn breakdown_with_reversals(
     Ok(result)
 }
 
-/// The interest that was posted on a part before it was taken out.
+/// Returns the line for interest already posted on an amount before it was withdrawn early.
 fn already_paid_line(opened_on: Day, part: &EarlyPart) -> BreakdownLine {
     BreakdownLine {
         from: opened_on,
@@ -144,7 +146,7 @@ mod tests {
                 assert_eq!(result.iter().map(|result| result.interest).sum::<i128>(), posted.total_interest);
                 for result in &result {
                     let sum: i128 = result.lines.iter().map(|line| line.interest).sum();
-                    // What is there and what is overdrawn are rounded each by itself.
+                    // Credit interest and overdraft interest are rounded separately.
                     assert!((sum - result.interest * MILLION).abs() <= MILLION + 200, "{result:?}");
                     assert_eq!(result.lines.iter().map(|line| line.from).min(), Some(result.from));
                     assert!(!each_day || result.lines.iter().all(|line| line.days == 1), "{result:?}");

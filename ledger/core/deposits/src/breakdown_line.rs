@@ -1,25 +1,26 @@
-//! A line of a [`Reckoning`](crate::Reckoning): what earned interest on which days, at which rate. Amounts are exact to a millionth of a
-//! minor unit, so that lines add up to what is posted but for its rounding.
+//! A line of a [`InterestBreakdown`](crate::InterestBreakdown): the amount that earned interest, the days and
+//! the rate. Amounts are exact to a millionth of a minor unit, so the lines sum to the posting except for its
+//! rounding.
 
 use crate::rate::AnnualRate;
 use fen_terms::Day;
 
-/// What amounts of a [`ReckonedLine`] are counted in: so many of them are a minor unit.
+/// The scale of amounts in a [`BreakdownLine`]: units per minor unit.
 pub const MILLION: i128 = 1_000_000;
 
-/// A part of a balance on days on which it bore alike.
+/// A part of a balance over a range of days with the same amount and rate.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct BreakdownLine {
-    /// The first of these days.
+    /// The first day of the range.
     pub from: Day,
-    /// The first day after them.
+    /// The first day after the range.
     pub to: Day,
-    /// How many they are, as the terms count days.
+    /// The number of days under the terms' day count.
     pub days: i64,
-    /// What bore, in millionths of a minor unit; below zero what was overdrawn.
+    /// The interest-bearing amount, in millionths of a minor unit. Negative for an overdraft.
     pub amount: i128,
-    /// At which rate; none where nothing was borne.
+    /// The rate applied. Zero if no interest accrued.
     pub annual_rate: AnnualRate,
-    /// What it bore, in millionths of a minor unit.
+    /// The interest, in millionths of a minor unit.
     pub interest: i128,
 }

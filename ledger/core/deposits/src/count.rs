@@ -1,32 +1,32 @@
-//! How much of a year lies between two days, in ticks that can be added up.
+//! The fraction of a year between two days, in additive ticks.
 //!
-//! Where days do not simply add up, a stretch is counted back from the end of its period: what lies from its first day to
-//! the end, less what lies from its last day to the end. So each sum of money counts from its own day to the period's end,
-//! whatever else moves in between.
+//! Where day counts are not additive, a range is counted back from the end of its period: the ticks from its
+//! first day to the end, less those from its last day to the end. Each amount thus accrues from its own date
+//! to the period's end, regardless of other movements in between.
 
 use fen_terms::day_count::whole_months;
 use fen_terms::{Clock, Day, DayCount};
 
-/// The ticks of a year in which days of common and of leap years are whole numbers.
+/// The number of ticks per year that makes a day a whole number of ticks in both common and leap years.
 const ACT_ACT_TICKS_PER_YEAR: u32 = 365 * 366;
 
-/// How days become a fraction of a year.
+/// The convention for converting days to a fraction of a year.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Counting {
-    /// By a day count. Where months have 30 days, whole months count 30, and what is broken counts by its dates' figures, a 31st
-    /// taken for the 30th: 8 October to 31 December is 82 days.
+    /// A day count convention. With 30-day months, whole months count as 30 days and partial months are
+    /// counted by day of the month, treating the 31st as the 30th: 8 October to 31 December is 82 days.
     Days(DayCount),
-    /// Whole months of 30 days, then the actual days left over, of a year of 360.
+    /// Whole months of 30 days plus the actual remaining days, in a 360-day year.
     Months,
 }
 
 impl Counting {
-    /// The counting of a name: `months`, or what a day count is called.
+    /// Parses `months` or the name of a day count convention.
     pub fn from_name(name: &str) -> Option<Counting> {
         if name == "months" { Some(Self::Months) } else { DayCount::from_common_name(name).map(Self::Days) }
     }
 
-    /// The name that people and programs read.
+    /// Returns the name used in input and output.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Days(count) => count.name(),
@@ -34,7 +34,7 @@ impl Counting {
         }
     }
 
-    /// Whether a year is a whole year by this count, however many days it has.
+    /// Returns whether a calendar year counts as exactly one year, regardless of its number of days.
     pub(crate) const fn has_exact_years(self) -> bool {
         match self {
             Self::Days(
@@ -49,7 +49,7 @@ impl Counting {
         }
     }
 
-    /// How many ticks a year has.
+    /// Returns the number of ticks in a year.
     pub(crate) const fn ticks_per_year(self) -> u32 {
         match self {
             Self::Days(DayCount::ActualActual) => ACT_ACT_TICKS_PER_YEAR,
@@ -62,7 +62,7 @@ impl Counting {
         }
     }
 
-    /// How many ticks so many days have, where they are no particular days.
+    /// Returns the ticks in a number of days that are not tied to specific dates.
     pub(crate) fn ticks_of_days(self, days: u16) -> i64 {
         let ticks = match self {
             Self::Days(DayCount::ActualActual) => 366,
@@ -80,12 +80,13 @@ impl Counting {
         i64::from(days) * ticks
     }
 
-    /// The days that ticks between two days stand for.
+    /// Returns the number of days that the ticks between two dates represent.
     pub(crate) fn days(self, from: Day, to: Day, ticks: i64) -> i64 {
         if self == Self::Days(DayCount::ActualActual) { i64::from(from.days_until(to)) } else { ticks }
     }
 
-    /// The ticks from `from` to `to`, both in a period that ends on `end`, of a deposit that was opened on `opened_on`.
+    /// Returns the ticks from `from` to `to`, within a period ending on `end`, for a deposit opened on
+    /// `opened_on`.
     pub(crate) fn ticks(self, from: Day, to: Day, end: Day, opened_on: Day) -> i64 {
         match self {
             Self::Days(DayCount::Actual365 | DayCount::Actual360 | DayCount::Actual364) => {
@@ -107,8 +108,8 @@ impl Counting {
     }
 }
 
-/// Whole months of 30 days and the days left over. What was opened on a 31st has whole months from one month's end to the next,
-/// though 28 February to 31 March is more than a month.
+/// Counts whole months as 30 days, plus the remaining days. For a deposit opened on a 31st, one month end to
+/// the next is a whole month, even though 28 February to 31 March is longer.
 fn days_of_months(opened_on: Day, from: Day, to: Day) -> u64 {
     if opened_on <= from {
         let (before, odd_before, _) = whole_months(opened_on, from);
@@ -121,7 +122,7 @@ fn days_of_months(opened_on: Day, from: Day, to: Day) -> u64 {
     months * 30 + odd_days
 }
 
-/// A date as a number of days where every month has 30, a 31st being the 30th.
+/// Converts a date to a day number with 30-day months, treating the 31st as the 30th.
 fn thirty_day_number(day: Day) -> i64 {
     let (year, month, day) = day.ymd();
     i64::from(year) * 360 + i64::from(month) * 30 + i64::from(day.min(30))
@@ -140,7 +141,7 @@ mod tests {
     fn months_have_thirty_days() {
         // geldmarie.at, "Zinsberechnung Sparbuch".
         assert_eq!(ticks("30/360", "2025-10-08", "2025-12-31"), 82);
-        // rhetos.de, "Kalender für Zinsrechnung", but for its end of February.
+        // rhetos.de, "Kalender für Zinsrechnung", except for its treatment of the end of February.
         assert_eq!(ticks("30/360", "2001-01-10", "2001-03-01"), 51);
         assert_eq!(ticks("30/360", "2025-01-31", "2025-02-28"), 28);
         assert_eq!(ticks("months", "2025-01-31", "2025-02-28"), 30);

@@ -1,11 +1,11 @@
-//! An exact sum that needs no memory of its own as long as it fits a machine's integers.
+//! An exact sum that does not allocate while it fits in a machine integer.
 
 use num_bigint::BigInt;
 
 #[derive(Clone, Default, Debug)]
 pub(crate) struct ExactInterest {
     inline: i128,
-    /// What did not fit.
+    /// The part that overflowed the machine integer.
     overflow: BigInt,
 }
 
@@ -21,7 +21,7 @@ impl ExactInterest {
         self.overflow += amount;
     }
 
-    /// Adds another sum, or takes it away.
+    /// Adds or subtracts another sum.
     pub(crate) fn add_sum(&mut self, other: &Self, is_addition: bool) {
         match other.inline.checked_neg() {
             _ if is_addition => self.add(other.inline),

@@ -1,14 +1,15 @@
-//! Interest by the plainest terms, in machine integers: most savings have them, and the end of a quarter posts millions.
+//! A fast path in machine integers for the simplest terms. Most savings accounts have them, and a quarter end
+//! posts interest on millions.
 //!
-//! **Invariant.** What is said here is what the calculation for all terms says; tested here. Where terms or amounts ask for more,
-//! nothing is said.
+//! **Invariant.** The result equals that of the general calculation, which is tested here. Returns `None` if
+//! the terms or amounts need the general calculation.
 
 use crate::count::Counting;
 use crate::rate::{PARTS, RoundingUnit};
 use crate::terms::{BalanceRule, ChangeRule, Compounding, DepositTerms, RoundedEach, Tier};
 use fen_terms::{Day, DayCount, Money};
 
-/// Whether interest is one rate on each day's balance, rounded once.
+/// Returns whether interest is a single rate on each day's balance, rounded once.
 fn is_plain(terms: &DepositTerms) -> bool {
     terms.balance == BalanceRule::EndOfDay
         && terms.minimum.is_none()
@@ -21,14 +22,15 @@ fn is_plain(terms: &DepositTerms) -> bool {
         && terms.rounding.to == RoundingUnit::MINOR
 }
 
-/// What balances bear over the days from one to another, in minor units. `balances` are what earns from each day on, by day.
+/// Returns the interest between two days, in minor units. `balances` lists the interest-bearing balances with
+/// their start days, in date order.
 pub(crate) fn earned(terms: &DepositTerms, (from, to): (Day, Day), balances: &[(Day, i128)]) -> Option<i128> {
     if !is_plain(terms)
         || !matches!(terms.day_count, Counting::Days(DayCount::Actual365 | DayCount::Actual360))
     {
         return None;
     }
-    // One that counts from the end of the period matters only as the rate of the day of posting.
+    // A rate change at the end of the period matters only if the posting day's rate applies.
     let matters = |on: Day| on < to || (on == to && terms.change_rule != ChangeRule::ByDays);
     let latest = terms.changes.iter().rev().find(|change| matters(change.on));
     if latest.is_some_and(|change| change.on > from) {
@@ -75,7 +77,7 @@ mod tests {
             let mut terms =
                 DepositTerms { day_count: Counting::Days(count), ..DepositTerms::simple(rate(random(900))) };
             terms.rounding.mode = mode[usize::try_from(random(4)).unwrap()];
-            // The end of the period among them.
+            // Sometimes pick the end of the period.
             let on = day(i32::try_from(if random(8) == 0 { 90 } else { random(200) }).unwrap());
             terms.change_rule =
                 [ChangeRule::ByDays, ChangeRule::RateOfPostingDay][usize::try_from(random(2)).unwrap()];

@@ -1,43 +1,42 @@
-//! What was on deposit at the end of each day, without interest, and what of it counts.
+//! A deposit's end-of-day balances, excluding interest, and the part of them that qualifies for interest.
 
 use crate::grid::first_of_month;
 use crate::terms::{BalanceRule, Movement, TakenBack};
 use fen_terms::Day;
 use num_bigint::BigInt;
 
-/// A balance that changes on some days.
+/// A balance as a step function of the date.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Flow {
-    /// What is there from each day on, by day; nothing before the first.
+    /// Each balance with the day from which it applies, in date order. The balance is zero before the first.
     steps: Vec<(Day, i128)>,
-    /// What came less what went on the day of each step, all that counts from it together; empty where none of it may be interest that
-    /// was paid.
+    /// The net movement for each step's value date. Empty if no withdrawal can come from paid interest.
     net_movements: Vec<i128>,
-    /// Payments that were taken back.
+    /// Reversed payments.
     reversals: Vec<TakenBack>,
-    /// What a half month counts with.
+    /// The balance rule for half months.
     half_month: HalfMonth,
 }
 
-/// Interest that was paid and does not earn: a day that leaves less on the account takes that first.
+/// Paid interest that does not itself earn interest. A day's net withdrawal is taken from it first.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct PaidInterest {
-    /// What was paid and is still there; below zero is what was charged.
+    /// Paid interest still in the account. Negative for charged interest.
     remaining: i128,
-    /// What was paid last, and on which day: it can be withdrawn from the next one on.
+    /// The most recent interest payment and its date. It can be withdrawn from the following day.
     last: Option<(Day, i128)>,
-    /// How many steps of the flow were looked at.
+    /// Number of steps of the flow processed so far.
     steps: usize,
-    /// What was withdrawn of it, by day.
+    /// Withdrawals of paid interest, in date order.
     pub(crate) withdrawn_interest: Vec<(Day, i128)>,
-    /// The sum of that.
+    /// The total of those withdrawals.
     sum: i128,
-    /// All that was paid, by the day that it was booked on.
+    /// All interest payments, by booking date.
     booked: Vec<(Day, i128)>,
 }
 
 impl PaidInterest {
-    /// Interest less tax is booked on a day.
+    /// Books interest, net of tax, on a day.
     pub(crate) fn pay(&mut self, on: Day, net: i128) {
         self.booked.push((on, net));
         let same_day = self.last.take_if(|(booked_on, _)| *booked_on == on).map_or(0, |(_, sum)| sum);
@@ -46,12 +45,12 @@ impl PaidInterest {
         }
     }
 
-    /// All of it that is still there.
+    /// Returns all paid interest still in the account.
     pub(crate) fn remaining(&self) -> i128 {
         self.remaining + self.last.map_or(0, |(_, net)| net)
     }
 
-    /// No more of it is there than the balance, and what being overdrawn cost is none of it. Says what is left.
+    /// Caps the remaining interest at the balance and excludes overdraft charges. Returns the capped amount.
     pub(crate) fn cap_at(&mut self, balance: i128) -> i128 {
         let last = self.last.map_or(0, |(_, net)| net);
         let before = self.remaining();
@@ -67,22 +66,23 @@ impl PaidInterest {
         remaining
     }
 
-    /// What was withdrawn of it since the flow began that leaves it on deposit.
+    /// Returns the total interest withdrawn since the flow started, which the flow treats as still on
+    /// deposit.
     pub(crate) fn left_on_deposit(&self) -> i128 {
         self.sum
     }
 
-    /// The same, where all of it earns interest from now on.
+    /// Returns the state after all remaining interest has been capitalised.
     pub(crate) fn capitalised(self) -> Self {
         Self { remaining: 0, last: None, ..self }
     }
 
-    /// The same for the days from `from` on of a flow that never held what was withdrawn so far.
+    /// Rebases the state to start at `from` in a flow that never included the amounts withdrawn so far.
     pub(crate) fn rebased(self, flow: &Flow, from: Day) -> Self {
         Self { steps: flow.steps.partition_point(|(on, _)| *on < from), sum: 0, ..self }
     }
 
-    /// What of a withdrawal on a day is such interest.
+    /// Takes a withdrawal from paid interest first, and returns the part that this covers.
     pub(crate) fn draw(&mut self, on: Day, withdrawn: i128) -> i128 {
         if let Some((_, net)) = self.last.take_if(|(booked_on, _)| *booked_on < on) {
             self.remaining += net;
@@ -97,18 +97,19 @@ impl PaidInterest {
     }
 }
 
-/// What a half month counts with.
+/// The balance on which a half month earns interest.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) enum HalfMonth {
-    /// What was there before it, less all that went in it: what comes and goes within it costs, too.
+    /// The opening balance less all withdrawals in the half month, so money that enters and leaves within it
+    /// also reduces interest.
     #[default]
     ByValueDate,
-    /// The lowest balance from its eve to its end.
+    /// The lowest balance from the day before it to its end.
     Lowest,
 }
 
 impl Flow {
-    /// The balance that movements make; sums stay far below 128 bits by the limits on movements.
+    /// Builds the balances from movements. The limits on movements keep sums far below 128 bits.
     pub(crate) fn of(movements: impl IntoIterator<Item = Movement>) -> Flow {
         let mut movements: Vec<(Day, i128)> =
             movements.into_iter().map(|movement| (movement.on, movement.amount)).collect();
@@ -124,9 +125,10 @@ impl Flow {
         Flow { steps, net_movements: Vec::new(), reversals: Vec::new(), half_month: HalfMonth::default() }
     }
 
-    /// The same, of which withdrawals may be interest that was paid before.
+    /// Builds the balances from movements whose withdrawals may come from previously paid interest.
     pub(crate) fn with_withdrawals(movements: &[Movement], reversals: &[TakenBack]) -> Flow {
-        // The day from which a payment never was has a step, whatever else moved on it.
+        // The day from which a reversed payment is disregarded always gets a step, regardless of other
+        // movements.
         let ends = reversals.iter().map(|reversal| Movement { on: reversal.since(), amount: 0, booked_on: None });
         let mut flow = Self::of(movements.iter().copied().chain(ends));
         let before = core::iter::once(0).chain(flow.steps.iter().map(|(_, balance)| *balance));
@@ -138,12 +140,12 @@ impl Flow {
         flow
     }
 
-    /// Whether some of it may be interest that was paid.
+    /// Returns whether any withdrawal may come from paid interest.
     pub(crate) fn has_withdrawals(&self) -> bool {
         !self.net_movements.is_empty()
     }
 
-    /// What the day of a step took, payments left out that were taken back by another day.
+    /// Returns the net withdrawal on a step's day, ignoring payments that were reversed by the day `by`.
     fn withdrawn(&self, index: usize, by: Day) -> i128 {
         let step = self.steps.get(index).zip(self.net_movements.get(index));
         let Some(((on, _), net_movements)) = step else { return 0 };
@@ -151,7 +153,8 @@ impl Flow {
         (reversed.map(|reversal| reversal.moved(*on)).sum::<i128>() - net_movements).max(0)
     }
 
-    /// Leaves on deposit what was paid out as interest, up to a day.
+    /// Adds withdrawn interest back to the balances before `until`, so that withdrawing it does not reduce
+    /// the principal.
     pub(crate) fn restore_withdrawn_interest(&mut self, paid: &mut PaidInterest, until: Day) {
         while let Some((on, _)) = self.steps.get(paid.steps).copied().filter(|(on, _)| *on < until) {
             if self.reversals.iter().any(|reversal| reversal.since() == on) {
@@ -165,7 +168,8 @@ impl Flow {
         }
     }
 
-    /// What was paid and is there when a day begins, as if payments that are taken back by then had never been.
+    /// Recalculates the paid interest at the start of a day, as if the payments reversed by then had never
+    /// been made.
     fn recalculate_paid(&self, before: &PaidInterest, today: Day) -> PaidInterest {
         let mut paid = PaidInterest { steps: before.steps, ..PaidInterest::default() };
         let mut booked = before.booked.iter().copied().peekable();
@@ -179,7 +183,8 @@ impl Flow {
         paid
     }
 
-    /// Balances with the first day of each, by day; of those with one day the last counts.
+    /// Builds a flow from balances and their start days, in date order. If several share a day, the last one
+    /// applies.
     pub(crate) fn from_balances(
         balances: impl IntoIterator<Item = (Day, i128)>,
         half_month: HalfMonth,
@@ -194,28 +199,28 @@ impl Flow {
         Flow { steps, net_movements: Vec::new(), reversals: Vec::new(), half_month }
     }
 
-    /// The balance at the end of a day.
+    /// Returns the balance at the end of a day.
     pub(crate) fn at(&self, day: Day) -> i128 {
         let passed = self.steps.partition_point(|(from, _)| *from <= day);
         passed.checked_sub(1).and_then(|index| self.steps.get(index)).map_or(0, |(_, balance)| *balance)
     }
 
-    /// The balances from a day to a later one, each with its first day.
+    /// Returns the balances between two days, each with its start day.
     pub(crate) fn between(&self, from: Day, to: Day) -> Vec<(Day, i128)> {
         core::iter::once((from, self.at(from))).chain(self.changes_within(from, to)).collect()
     }
 
-    /// The balances that begin after a day and before a later one, each with its first day.
+    /// Returns the balances that start strictly between two days, each with its start day.
     pub(crate) fn changes_within(&self, from: Day, to: Day) -> impl Iterator<Item = (Day, i128)> {
         within(&self.steps, |(day, _)| *day, from, to).iter().copied()
     }
 
-    /// The lowest balance from a day to a later one.
+    /// Returns the lowest balance between two days.
     fn lowest(&self, from: Day, to: Day) -> i128 {
         self.between(from, to).into_iter().map(|(_, balance)| balance).min().unwrap_or(0)
     }
 
-    /// What was there before a day, less all that went from then on before a later one.
+    /// Returns the balance before `from`, less all withdrawals from `from` up to but excluding `to`.
     fn opening_less_withdrawals(&self, from: Day, to: Day) -> i128 {
         let steps = self.between(from.plus_days(-1).unwrap_or(from), to);
         let withdrawals = steps.iter().zip(steps.iter().skip(1)).map(|((_, previous), (_, current))| (previous - current).max(0));
@@ -223,7 +228,7 @@ impl Flow {
         withdrawals.fold(opening, i128::saturating_sub)
     }
 
-    /// The sum of each day's balance and `besides`, days below zero as nothing.
+    /// Returns the sum over all days of the balance plus `extra`. Negative days count as zero.
     pub(crate) fn balance_days(&self, from: Day, to: Day, extra: i128) -> BigInt {
         let steps = self.between(from, to);
         let ends = steps.iter().skip(1).map(|(day, _)| *day).chain([to]);
@@ -232,7 +237,7 @@ impl Flow {
         })
     }
 
-    /// Parts the balance: the first `amount` of it, and what is above.
+    /// Splits the balance into the first `amount` and the excess.
     pub(crate) fn split(&self, amount: i128) -> (Flow, Flow) {
         let part = |cut: &dyn Fn(i128) -> i128| Flow {
             steps: self.steps.iter().map(|(day, balance)| (*day, cut(*balance))).collect(),
@@ -243,8 +248,9 @@ impl Flow {
         (part(&|balance| balance.clamp(0, amount)), part(&|balance| balance - balance.clamp(0, amount)))
     }
 
-    /// What counts from a day to a later one by a rule that looks at each day or part of a month, each with its first day.
-    /// A part of a month that is not whole when the deposit ends counts nothing.
+    /// Returns the qualifying balances between two days, each with its start day, under a rule that applies
+    /// per day or per part of a month. A part of a month that is incomplete when the deposit ends counts as
+    /// zero.
     pub(crate) fn qualifying_balances(&self, rule: BalanceRule, from: Day, to: Day) -> Vec<(Day, i128)> {
         match rule {
             BalanceRule::EndOfDay | BalanceRule::Average => self.between(from, to),
@@ -259,7 +265,7 @@ impl Flow {
     }
 }
 
-/// The first day up to `to` that belongs to a part of a month which does not end by then: it earns nothing.
+/// Returns the first day of the part of a month that is still incomplete at `to`, and so earns nothing.
 pub(crate) fn unfinished_from(rule: BalanceRule, to: Day) -> Day {
     let first = first_of_month(to);
     match rule {
@@ -269,14 +275,14 @@ pub(crate) fn unfinished_from(rule: BalanceRule, to: Day) -> Day {
     }
 }
 
-/// What lies after a day and before a later one, of a list in order of days.
+/// Returns the entries of a date-ordered list that fall strictly between two days.
 pub(crate) fn within<T>(list: &[T], day: impl Fn(&T) -> Day, from: Day, to: Day) -> &[T] {
     let end = list.partition_point(|entry| day(entry) < to);
     let list = list.get(..end).unwrap_or_default();
     list.get(list.partition_point(|entry| day(entry) <= from)..).unwrap_or_default()
 }
 
-/// What counts in each part of a month, parts beginning on the given days of it.
+/// Returns the qualifying balance for each part of a month. The parts start on the given days of the month.
 fn windows(from: Day, to: Day, starts: &[i64], qualifying: impl Fn(Day, Day) -> i128) -> Vec<(Day, i128)> {
     let months = (0..).map_while(|later| first_of_month(from).plus_months(later));
     let days = months.flat_map(|first| starts.iter().filter_map(move |start| first.plus_days(start - 1)));

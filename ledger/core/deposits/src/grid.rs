@@ -1,31 +1,32 @@
-//! The days on which periods end: by the calendar, or counted from a deposit's opening.
+//! Period end dates, either by the calendar or counted from a deposit's opening date.
 
 use crate::terms::{Compounding, PostingEvery};
 use fen_terms::Day;
 use fen_terms::day::days_in_month;
 use fen_terms::day_count::whole_months;
 
-/// Periods of whole months, one after the other.
+/// A sequence of consecutive periods of whole months.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Grid {
-    /// The months of a period.
+    /// Months per period.
     pub(crate) months: u8,
     pub(crate) anchor: Anchor,
-    /// The month in which a year of the calendar's periods ends.
+    /// The month in which the year ends, for calendar periods.
     pub(crate) year_ends_in: u8,
 }
 
-/// Where periods begin.
+/// The reference for period starts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Anchor {
-    /// On the day of the month that the deposit was opened on.
+    /// Periods start on the day of the month on which the deposit was opened.
     Opening(Day),
-    /// After this day of the months 3, 6, 9, 12 for quarters, and so on.
+    /// Periods start after this day of the month, for example in months 3, 6, 9 and 12 for quarters.
     Calendar { last_day: u8 },
 }
 
 impl Grid {
-    /// The end of the period that holds a day: the first day of the next one. `None` where days end.
+    /// Returns the end of the period that contains `day`, which is the first day of the next period. Returns
+    /// `None` beyond the supported date range.
     pub(crate) fn end_after(self, day: Day) -> Option<Day> {
         let months = i32::from(self.months);
         match self.anchor {
@@ -35,8 +36,8 @@ impl Grid {
             }
             Anchor::Calendar { last_day } => {
                 let (year, month, _) = day.ymd();
-                // Months of a year divide it, so a period ends in the next month that is a multiple of its own, counted from the
-                // year's end.
+                // The period length divides a year, so a period ends in the next month that is a multiple of
+                // that length, counted from the year end.
                 let shift = u32::from(self.year_ends_in % self.months);
                 let months = u32::from(self.months);
                 let last = (month + months - shift).next_multiple_of(months) + shift - months;
@@ -52,7 +53,8 @@ impl Grid {
     }
 }
 
-/// The end of the week that holds a day: by the calendar the next Monday, or so many weeks after an opening.
+/// Returns the end of the week that contains `day`: the next Monday for calendar weeks, or a whole number of
+/// weeks after the opening date.
 pub(crate) fn week_end_after(anchor: Anchor, day: Day) -> Option<Day> {
     let week_start = match anchor {
         Anchor::Opening(opening) => opening,
@@ -62,14 +64,14 @@ pub(crate) fn week_end_after(anchor: Anchor, day: Day) -> Option<Day> {
     day.plus_days(7 - i64::from(week_start.days_until(day)).rem_euclid(7))
 }
 
-/// The first day of a day's month.
+/// Returns the first day of the month that contains `day`.
 pub(crate) fn first_of_month(day: Day) -> Day {
     let (year, month, _) = day.ymd();
     Day::from_ymd(year, month, 1).unwrap_or(day)
 }
 
 impl PostingEvery {
-    /// The months of a period; `None` where it has no months of its own.
+    /// Returns the months per period, or `None` if the period is not measured in months.
     pub(crate) const fn months(self) -> Option<u8> {
         match self {
             Self::Month => Some(1),
@@ -82,7 +84,7 @@ impl PostingEvery {
 }
 
 impl Compounding {
-    /// The months of a period; `None` where it has no months of its own.
+    /// Returns the months per period, or `None` if the period is not measured in months.
     pub(crate) const fn months(self) -> Option<u8> {
         match self {
             Self::Monthly => Some(1),

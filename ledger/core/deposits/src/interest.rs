@@ -1,4 +1,4 @@
-//! The whole answer: postings, their sum, the balance and the yield.
+//! The complete interest calculation: postings, total, balance and yield.
 
 use crate::annual::{AnnualYield, Average, DAYS_PER_YEAR};
 use crate::flow::Flow;
@@ -10,32 +10,32 @@ use fen_terms::Day;
 use fen_terms::day_count::whole_months;
 use std::borrow::Cow;
 
-/// What a deposit earned.
+/// The interest that a deposit earned.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Interest {
-    /// Every posting, by day.
+    /// All postings in date order.
     pub postings: Vec<Posting>,
-    /// Interest less what was taken back of it, before tax and penalties, in minor units.
+    /// Interest net of clawbacks, before tax and penalties, in minor units.
     pub total_interest: i128,
-    /// What all movements and postings leave, in minor units.
+    /// The balance after all movements and postings, in minor units.
     pub balance: i128,
-    /// The yield a year; `None` where nothing was on deposit.
+    /// The annual yield, or `None` if nothing was on deposit.
     pub annual_yield: Option<AnnualYield>,
 }
 
-/// What a deposit earned over its life.
+/// Calculates the interest over a deposit's lifetime.
 ///
 /// # Errors
-/// The first status that says why it cannot be reckoned.
+/// Returns the first status that explains why the interest cannot be calculated.
 pub fn interest(deposit: &Deposit) -> Result<Interest, DepositStatus> {
     interest_with_taken_back(deposit, &[])
 }
 
-/// The same, some of whose movements are payments that were taken back, and what took them back: of savings. Certificates take them as any
-/// other movements.
+/// Calculates the interest of a savings deposit whose movements include reversed payments and their
+/// reversals. Term deposits treat these as ordinary movements.
 ///
 /// # Errors
-/// As [`interest()`].
+/// Same as [`interest()`].
 pub fn interest_with_taken_back(
     deposit: &Deposit,
     reversals: &[TakenBack],
@@ -54,26 +54,27 @@ pub fn interest_with_taken_back(
     let part = separate_part_movement(deposit);
     let all_movements: Vec<Movement> = deposit.movements.iter().copied().chain(part).collect();
     let balance = all_movements.iter().map(|movement| movement.amount).chain(lines.iter().map(Posting::signed)).sum();
-    // Interest that was withdrawn was no part of what was on deposit.
+    // Withdrawn interest was never part of the principal.
     let drawn = drawn.into_iter().map(|(on, amount)| Movement { on, amount, booked_on: None });
     let flow = Flow::of(all_movements.into_iter().chain(drawn));
     let annual_yield = annual_yield(deposit, &flow, total_interest - on_overdraft);
     Ok(Interest { postings: lines, total_interest, balance, annual_yield })
 }
 
-/// The postings of a deposit whose movements are of what earns alone, for books that tell interest which does not earn apart and have
-/// rules of their own for late bookings. Its amounts may be any that books hold.
+/// Calculates the postings of a deposit whose movements cover only the interest-bearing principal. Intended
+/// for ledgers that track non-earning interest separately and have their own rules for backdated entries.
+/// Accepts any amounts that a ledger can hold.
 ///
 /// # Errors
-/// The first status that says why it cannot be reckoned.
+/// Returns the first status that explains why the interest cannot be calculated.
 pub fn interest_on_principal(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
     ledger_postings(deposit, Withdrawals::Principal)
 }
 
-/// The same of all that came and went, of which interest that does not earn goes first.
+/// Calculates the postings from all inflows and outflows. Withdrawals come from non-earning interest first.
 ///
 /// # Errors
-/// As [`interest_on_principal()`].
+/// Same as [`interest_on_principal()`].
 pub fn interest_on_balance(
     deposit: &Deposit,
     reversals: &[TakenBack],
@@ -94,17 +95,17 @@ fn sum(lines: &[Posting], kind: PostingKind) -> i128 {
     lines.iter().filter(|line| line.what == kind).map(|line| line.amount).sum()
 }
 
-/// The same as books reckoned it before behaviour version 5: within the limits of [`interest()`], and only where no more was taken out
-/// than was deposited.
+/// Calculates the postings as the ledger did before behaviour version 5: within the limits of [`interest()`],
+/// and only if withdrawals do not exceed deposits.
 ///
 /// # Errors
-/// As [`interest()`].
+/// Same as [`interest()`].
 pub fn interest_on_principal_before_fifth(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
     deposit.check()?;
     Ok(postings(deposit, &deposit.movements, Withdrawals::PrincipalOnly)?.lines)
 }
 
-/// Postings as they were made when they were due; each late booking adds what it would have changed of them.
+/// Returns the postings as they were made when due, plus a correction for the effect of each backdated entry.
 fn postings_with_corrections(deposit: &Deposit, withdrawals: Withdrawals<'_>) -> Result<DepositPostings, DepositStatus> {
     let postings = |movements: &[Movement]| postings(deposit, movements, withdrawals);
     let late_booking_day = |movement: &Movement| {
@@ -140,15 +141,16 @@ fn postings_with_corrections(deposit: &Deposit, withdrawals: Withdrawals<'_>) ->
     Ok(DepositPostings { lines, ..planned })
 }
 
-/// By Regulation DD: on what was on deposit on average, without its interest. What overdrafts cost is no part of it. A deposit of more
-/// than a year that never compounds and pays its interest out at least each year yields its rate.
+/// Calculates the yield under Regulation DD, on the average balance excluding interest. Overdraft charges are
+/// excluded. A deposit of more than a year that never compounds and pays out its interest at least annually
+/// yields its nominal rate.
 fn annual_yield(deposit: &Deposit, flow: &Flow, interest: i128) -> Option<AnnualYield> {
     let (from, to) = (deposit.opened_on, deposit.ends_on());
     let days = u32::try_from(from.days_until(to)).ok()?;
     let balance = Average { sum: flow.balance_days(from, to, 0).try_into().ok()?, days };
     let (months, odd_days, _) = whole_months(from, to);
     let years = u32::try_from(months / 12).ok()?;
-    // Whole years are years, with or without a 29 February, where interest does not count their days.
+    // Whole years count as years regardless of 29 February, unless the day count uses their actual days.
     let is_whole_years = odd_days == 0 && months % 12 == 0 && deposit.terms.day_count.has_exact_years();
     let days = if is_whole_years { years * DAYS_PER_YEAR } else { days };
     let is_paid_out =
@@ -162,7 +164,8 @@ fn annual_yield(deposit: &Deposit, flow: &Flow, interest: i128) -> Option<Annual
     }
 }
 
-/// How often interest compounds in a year, where savings are looked at before it did for the first time.
+/// Returns the number of compounding periods per year, if a savings deposit is evaluated before its first
+/// compounding.
 fn periods_before_first_compounding(deposit: &Deposit, to: Day) -> Option<u32> {
     let terms = &deposit.terms;
     let is_as_posted = terms.compounding == Compounding::WhenPosted;

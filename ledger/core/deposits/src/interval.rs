@@ -1,4 +1,4 @@
-//! A deposit's life from one posting to the next.
+//! Steps through a deposit's lifetime from one interest posting to the next.
 
 use crate::accrual::{Earned, RoundingPeriod, rates};
 use crate::flow::{Flow, PaidInterest};
@@ -10,34 +10,34 @@ use fen_terms::Day;
 use num_bigint::{BigInt, BigUint};
 use std::borrow::Cow;
 
-/// A stretch of a deposit's life under the same terms.
+/// An interval of a deposit's lifetime during which the terms do not change.
 pub(crate) struct DepositInterval<'a> {
     pub(crate) terms: &'a DepositTerms,
     pub(crate) flow: &'a Flow,
     pub(crate) from: Day,
-    /// The first day that earns nothing.
+    /// The first day that earns no interest.
     pub(crate) until: Day,
-    /// Interest from before that earns interest, in minor units.
+    /// Earlier interest that itself earns interest, in minor units.
     pub(crate) earning: i128,
-    /// Whether what is earned and not posted by then is posted on that day.
+    /// Whether interest that is accrued but not posted by `until` is posted on that day.
     pub(crate) settles: bool,
-    /// Interest of before that does not earn.
+    /// Earlier interest that does not earn interest.
     pub(crate) paid: PaidInterest,
 }
 
-/// Interest as it is posted, and the tax on it.
+/// An interest posting and the tax on it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Posted {
     pub(crate) on: Day,
     pub(crate) earned: Earned,
-    /// Never below zero.
+    /// Never negative.
     pub(crate) tax: i128,
 }
 
-/// Takes a period and what was posted for it.
+/// A callback that receives a period and its posting.
 pub(crate) type PeriodCallback<'a> = &'a mut dyn FnMut(&RoundingPeriod<'_>, &Posted) -> Result<(), DepositStatus>;
 
-/// The postings of a life, what they left that does not earn, and what stayed on deposit.
+/// The result of an interval: its postings, the remaining non-earning interest, and the balances on deposit.
 #[derive(Debug)]
 pub(crate) struct IntervalResult {
     pub(crate) postings: Vec<Posted>,
@@ -46,26 +46,26 @@ pub(crate) struct IntervalResult {
 }
 
 impl Posted {
-    /// What the balance grows by.
+    /// Returns the net change to the balance.
     pub(crate) fn net(&self) -> i128 {
         self.earned.on_credit + self.earned.on_overdraft - self.tax
     }
 }
 
 impl DepositInterval<'_> {
-    /// Every posting, by day.
+    /// Returns all postings in date order.
     pub(crate) fn postings(&self) -> Result<IntervalResult, DepositStatus> {
         self.postings_with(&mut |_period, _posted| Ok(()))
     }
 
-    /// The same; hands out each period with its posting.
+    /// Returns all postings, and passes each period with its posting to a callback.
     pub(crate) fn postings_with(&self, on_period: PeriodCallback<'_>) -> Result<IntervalResult, DepositStatus> {
         let scale = Scale::of(rates(self.terms), self.terms.effective_day_count().ticks_per_year());
         let mut posted = Vec::new();
-        // Interest that does not earn is withdrawn before what does.
+        // Non-earning interest is withdrawn before interest-bearing funds.
         let has_idle_interest = self.terms.compounding == Compounding::None && self.flow.has_withdrawals();
         let (mut flow, mut paid) = (Cow::Borrowed(self.flow), self.paid.clone());
-        // A month's lowest balance stands for all of the month.
+        // A month's lowest balance applies to the whole month.
         let follows_months = self.terms.balance.follows_months();
         let mut from = if follows_months { first_of_month(self.from) } else { self.from };
         let (mut earning, mut sum) = (self.earning, 0_i128);
@@ -86,7 +86,8 @@ impl DepositInterval<'_> {
             if self.compounds_within(from, to) {
                 earning = self.earning + sum;
             }
-            // Of savings, interest that is booked on the next period's first day comes behind what moves on that day.
+            // For savings, interest booked on the first day of the next period comes after that day's
+            // movements.
             let is_later = posting.on == to && to < self.until && self.terms.term.is_none();
             let last = if is_later { to } else { to.plus_days(-1).unwrap_or(to) };
             if has_idle_interest {
@@ -100,7 +101,7 @@ impl DepositInterval<'_> {
                     earning = net_interest - paid.cap_at(closing + net_interest);
                 }
             } else if self.terms.term.is_none() && !self.compounds_within(from, to) {
-                // The same of interest that will earn later.
+                // Apply the same cap to interest that will compound later.
                 let net_interest = self.earning + sum;
                 let (idle, balance) = (net_interest - earning, closing + net_interest);
                 if self.needs_cap(idle, balance) {
@@ -113,14 +114,15 @@ impl DepositInterval<'_> {
         Ok(IntervalResult { postings: posted, paid, flow: flow.into_owned() })
     }
 
-    /// Whether interest that does not earn has to be held against the balance: what paid for an overdraft lies there no more, and where
-    /// one was agreed, what it cost does not earn on. Without one, an account may have a limit all the same.
+    /// Returns whether non-earning interest must be capped at the balance. Interest that covered an overdraft
+    /// is no longer in the account, and charges for an agreed overdraft do not compound. An account without
+    /// an agreed overdraft may still have a limit.
     fn needs_cap(&self, idle: i128, balance: i128) -> bool {
         let may_be_overdrawn = self.terms.term.is_none() && self.flow.has_withdrawals();
         self.terms.overdraft.is_some() || may_be_overdrawn && idle > balance.max(0)
     }
 
-    /// A period, ready to be reckoned.
+    /// Prepares a period for calculation.
     pub(crate) fn period<'p>(
         &'p self,
         scale: &'p Scale,
@@ -146,7 +148,7 @@ impl DepositInterval<'_> {
         })
     }
 
-    /// What a period bears, and when it is booked.
+    /// Calculates a period's interest and its booking date.
     pub(crate) fn posted(
         &self,
         period: &RoundingPeriod<'_>,
@@ -157,7 +159,8 @@ impl DepositInterval<'_> {
         Ok(Posted { on: self.booked_on(period.to, is_regular), earned, tax })
     }
 
-    /// Where periods begin: savings follow the calendar; term deposits, and what is posted at the end alone, their opening.
+    /// Returns the anchor for periods. Savings follow the calendar. Term deposits, and deposits that post
+    /// only at the end, count from their opening date.
     fn anchor(&self) -> Anchor {
         let is_savings = self.terms.term.is_none() && self.terms.posting.every != PostingEvery::End;
         match self.terms.posting.last_day {
@@ -167,12 +170,13 @@ impl DepositInterval<'_> {
         }
     }
 
-    /// Periods of so many months.
+    /// Returns the grid of periods of `months` months.
     fn grid(&self, months: u8) -> Grid {
         Grid { months, anchor: self.anchor(), year_ends_in: self.terms.year_ends_in.unwrap_or(12) }
     }
 
-    /// The end of the period that holds a day: the first day of the next one. `None` where interest is posted at the end alone.
+    /// Returns the end of the posting period that contains `day`, which is the first day of the next period.
+    /// Returns `None` if interest is posted only at the end.
     pub(crate) fn posting_end_after(&self, day: Day) -> Option<Day> {
         match self.terms.posting.every {
             PostingEvery::End => None,
@@ -185,7 +189,7 @@ impl DepositInterval<'_> {
         }
     }
 
-    /// The days after `from` on which interest begins to earn interest, up to `to`, which is always the last.
+    /// Returns the compounding dates after `from`. The last one is always `to`.
     fn compounded_on(&self, from: Day, to: Day) -> Vec<Day> {
         let next = |day: Day| match self.terms.compounding {
             Compounding::None | Compounding::WhenPosted => None,
@@ -199,7 +203,7 @@ impl DepositInterval<'_> {
         within.chain([to]).collect()
     }
 
-    /// Whether interest that is posted for a period earns interest from its end on.
+    /// Returns whether a period's posted interest earns interest from the end of the period.
     pub(crate) fn compounds_within(&self, from: Day, to: Day) -> bool {
         self.compounds_at(to) || self.compounded_on(from, to).len() > 1
     }
@@ -219,7 +223,7 @@ impl DepositInterval<'_> {
         }
     }
 
-    /// The day that a period's interest is booked on; what is settled at the end is booked on that day.
+    /// Returns the booking date of a period's interest. A final settlement is booked on the end date itself.
     pub(crate) fn booked_on(&self, end: Day, is_regular: bool) -> Day {
         let usual = match self.anchor() {
             Anchor::Opening(_) => Booked::NextDay,
@@ -232,12 +236,13 @@ impl DepositInterval<'_> {
     }
 }
 
-/// Far below 128 bits, so that sums of postings and movements cannot overflow.
+/// Returns whether an amount is far enough below 128 bits that sums of postings and movements cannot
+/// overflow.
 pub(crate) fn is_in_range(sum: &i128) -> bool {
     sum.unsigned_abs() < 1 << 96
 }
 
-/// The taxes on interest, each rounded by itself, with their sign.
+/// Returns the signed total of the taxes on interest, each rounded separately.
 pub(crate) fn tax(terms: &DepositTerms, interest: i128) -> Option<i128> {
     let single_tax = |tax: &Withholding| {
         let (numerator, denominator) = (tax.percent.numerator(), tax.percent.denominator());

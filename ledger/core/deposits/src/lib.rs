@@ -1,21 +1,26 @@
-//! What a deposit earns: from its terms and its movements to the postings of its interest, exactly.
+//! Exact calculation of a deposit's interest postings from its terms and movements.
 //!
-//! [`interest()`] is to deposits what `fen_terms::schedule` is to loans: a pure calculation. In between everything is a
-//! whole number or a fraction; interest is rounded where it is posted, or by the day or tier where the terms say so.
+//! [`interest()`] is to deposits what `fen_terms::schedule` is to loans: a pure calculation. All intermediate
+//! values are integers or fractions. Interest is rounded when it is posted, or per day or tier if the terms
+//! require it.
 //!
-//! **Definition.** Interest is a sum over the balances at the end of each day: balance, times the rate of that day, times
-//! the day's share of the year. A deposit earns from its value date on, a withdrawal no more from its own on. The tests
-//! hold the stretches that are reckoned here against a model that walks every day.
+//! **Definition.** Interest is the sum over end-of-day balances of balance times that day's rate times the
+//! day's fraction of the year. Money paid in earns from its value date, and money withdrawn stops earning
+//! from its value date. The tests compare the interval-based calculation here with a model that iterates over
+//! every day.
 //!
-//! **Invariants.** Movements and postings add up to the balance. The same deposit gives the same postings on every
-//! machine. Whether a late booking is posted anew or as a difference, all postings add up to the same.
+//! **Invariants.** Movements and postings sum to the balance. The same deposit gives the same postings on
+//! every machine. The total of all postings is the same whether a backdated entry is rebooked or posted as a
+//! difference.
 //!
-//! **Limits.** Days, amounts and rates as in `fen_terms`; [`MOVEMENTS_MAX`] movements, [`CHANGES_MAX`] changes of the
-//! rate, [`COMPOUNDINGS_MAX`] compoundings between two postings. What cannot be reckoned is refused with a [`DepositStatus`].
+//! **Limits.** Days, amounts and rates as in `fen_terms`; [`MOVEMENTS_MAX`] movements, [`CHANGES_MAX`] rate
+//! changes, and [`COMPOUNDINGS_MAX`] compoundings between two postings. Input that cannot be calculated is
+//! rejected with a [`DepositStatus`].
 //!
-//! **Deliberately absent.** A clock, a float, fees, and the accounts that postings go to: they are the book's.
+//! **Deliberately not included.** A clock, floating point, fees, and the accounts that receive the postings.
+//! Those belong to the book.
 //!
-//! What each option does, with examples, is told in `docs/deposit-terms.md`; published cases are in `tests/published.rs`.
+//! `docs/deposit-terms.md` describes each option with examples. Published cases are in `tests/published.rs`.
 
 #![deny(clippy::float_arithmetic, clippy::as_conversions)]
 

@@ -1,34 +1,34 @@
-//! What is booked on an account that earns.
+//! Postings on an interest-bearing account.
 
 use fen_terms::{Day, named};
 
 named! {
-    /// What a posting is.
+    /// The type of a posting.
     PostingKind {
-        /// Interest: above zero what the holder gets, below zero what is charged.
+        /// Interest. Positive is paid to the holder, and negative is charged.
         Interest = 1, "interest";
-        /// Tax that is kept back; below zero where it is given back.
+        /// Withholding tax. Negative for a refund.
         Tax = 2, "tax";
-        /// What is taken for breaking a term.
+        /// A penalty for early withdrawal.
         Penalty = 3, "penalty";
-        /// Interest that was posted before and is taken back.
+        /// A clawback of previously posted interest.
         TakenBack = 4, "taken_back";
     }
 }
 
-/// One line of a deposit's account.
+/// One posting on a deposit account.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Posting {
-    /// The day that it is booked on.
+    /// The booking date.
     pub on: Day,
-    /// What it is.
+    /// The posting type.
     pub what: PostingKind,
-    /// Minor units.
+    /// The amount in minor units.
     pub amount: i128,
 }
 
 impl Posting {
-    /// What the balance grows by.
+    /// Returns the signed change to the balance.
     pub const fn signed(&self) -> i128 {
         match self.what {
             PostingKind::Interest => self.amount,

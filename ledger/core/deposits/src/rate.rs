@@ -1,13 +1,13 @@
-//! Yearly rates that may be negative, and the unit that interest is rounded to, which may be finer than a cent.
+//! Annual rates, which may be negative, and the rounding unit for interest, which may be smaller than a cent.
 
 use core::fmt;
 use fen_terms::{Money, Percent, RoundingMode};
 use num_bigint::{BigInt, BigUint, Sign};
 
-/// Parts of a per cent: the finest rate is a millionth of a billionth of one.
+/// Parts per percentage point. The smallest rate is a millionth of a billionth of one percent.
 pub(crate) const PARTS: u64 = Percent::DENOMINATOR_MAX;
 
-/// A rate a year, above or below zero, in the parts of a per cent that [`Percent`] has.
+/// A signed annual rate, in the same fractions of a percent as [`Percent`].
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct AnnualRate(i128);
 
@@ -15,14 +15,14 @@ impl AnnualRate {
     /// No interest.
     pub const ZERO: AnnualRate = AnnualRate(0);
 
-    /// So many per cent a year, or `None` where that is no decimal.
+    /// Creates an annual rate. Returns `None` if the percentage is not a finite decimal.
     pub fn new(percent: Percent) -> Option<AnnualRate> {
         let parts = PARTS.checked_div(percent.denominator())?;
         let is_decimal = PARTS.is_multiple_of(percent.denominator());
         is_decimal.then(|| AnnualRate(i128::from(percent.numerator()) * i128::from(parts)))
     }
 
-    /// Reads a decimal such as `"3.7"` or `"-0.5"`; below zero at most a hundred per cent.
+    /// Parses a decimal such as `"3.7"` or `"-0.5"`. The minimum is -100 %.
     pub fn parse(text: &str) -> Option<AnnualRate> {
         let (digits, is_negative) = text.strip_prefix('-').map_or((text, false), |digits| (digits, true));
         let percent = Percent::parse(digits)?;
@@ -33,28 +33,28 @@ impl AnnualRate {
         Some(if is_negative { AnnualRate(-rate.0) } else { rate })
     }
 
-    /// The parts of a per cent: what is stored.
+    /// Returns the stored representation, in parts of a percent.
     pub const fn parts(self) -> i128 {
         self.0
     }
 
-    /// The rate of so many parts of a per cent; `None` beyond what can be stated.
+    /// Creates a rate from parts of a percent. Returns `None` if it is out of range.
     pub fn from_parts(parts: i128) -> Option<AnnualRate> {
         let to_parts = |percent: i128| percent * i128::from(PARTS);
         (-to_parts(100)..=to_parts(10_000)).contains(&parts).then_some(AnnualRate(parts))
     }
 
-    /// This rate less so many points, not below zero; a rate that is not above zero stays.
+    /// Reduces the rate by `points`, with a floor of zero. A zero or negative rate is unchanged.
     #[must_use]
     pub fn cut(self, points: AnnualRate) -> AnnualRate {
         if self.0 <= 0 { self } else { AnnualRate(self.0.saturating_sub(points.0).max(0)) }
     }
 }
 
-/// What a rate in parts and a tick of the year are counted over, shared by every rate of a deposit.
+/// The common denominator for rates in parts and ticks of the year, shared by all rates of a deposit.
 #[derive(Clone, Debug)]
 pub(crate) struct Scale {
-    /// What the parts of every rate can be divided by.
+    /// The greatest common divisor of all rates' parts.
     common: i128,
     /// Interest on one unit is `rate / common x ticks / denominator`.
     pub(crate) denominator: BigInt,
@@ -67,7 +67,7 @@ impl Scale {
         Scale { common, denominator }
     }
 
-    /// The numerator of what a unit bears over so many ticks.
+    /// Returns the numerator of the interest on one unit over `ticks` ticks.
     pub(crate) fn factor(&self, rate: AnnualRate, ticks: i64) -> BigInt {
         BigInt::from(rate.0 / self.common) * ticks
     }
@@ -80,24 +80,25 @@ fn gcd(mut a: i128, mut b: i128) -> i128 {
     a
 }
 
-/// What interest is rounded to: a part of the currency's minor unit, or several of it.
+/// The unit to which interest is rounded: a fraction or a multiple of the currency's minor unit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct RoundingUnit {
-    /// Minor units, ...
+    /// The numerator, in minor units.
     minor: u128,
-    /// ... over this.
+    /// The denominator.
     divisor: u128,
 }
 
-/// Decimals of the major unit that a rounding unit can have.
+/// Maximum decimals of the major unit in a rounding unit.
 const DECIMALS: u8 = 9;
 
 impl RoundingUnit {
     /// The currency's minor unit.
     pub const MINOR: RoundingUnit = RoundingUnit { minor: 1, divisor: 1 };
 
-    /// Reads major units such as `"0.01"` or `"0.00001"`, of a currency with so many decimals; `None` where that is no
-    /// amount, nothing, finer than a billionth or above the largest principal.
+    /// Parses major units such as `"0.01"` or `"0.00001"` for a currency with `decimals` decimals. Returns
+    /// `None` if the text is not an amount, is zero, is finer than a billionth, or exceeds the maximum
+    /// principal.
     pub fn parse(text: &str, decimals: u8) -> Option<RoundingUnit> {
         let billionths = Money::parse(text, DECIMALS)?.get();
         let divisor = 10_u128.checked_pow(u32::from(DECIMALS.checked_sub(decimals)?))?;
@@ -109,25 +110,25 @@ impl RoundingUnit {
         Some(RoundingUnit { minor: billionths / common, divisor: divisor / common })
     }
 
-    /// Minor units, and what they are divided by: what is stored.
+    /// Returns the stored representation: the numerator in minor units, and the denominator.
     pub const fn fraction(self) -> (u128, u128) {
         (self.minor, self.divisor)
     }
 
-    /// The unit of such a fraction; `None` where none can be stated so.
+    /// Creates a unit from a fraction. Returns `None` if it is out of range.
     pub fn from_fraction(minor: u128, divisor: u128) -> Option<RoundingUnit> {
         let is_in_range =
             minor > 0 && divisor > 0 && divisor <= 1_000_000_000 && minor / divisor <= Money::PRINCIPAL_MAX.get();
         is_in_range.then_some(RoundingUnit { minor, divisor })
     }
 
-    /// The parts of a minor unit that it is counted in.
+    /// Returns the number of subdivisions of a minor unit.
     pub(crate) const fn divisor(self) -> u128 {
         self.divisor
     }
 
-    /// `numerator / denominator` minor units, rounded to whole units of this, in minor units over [`Self::over`]; `None`
-    /// beyond 128 bits.
+    /// Rounds `numerator / denominator` minor units to a multiple of this unit. The result is in minor units
+    /// divided by [`Self::divisor`]. Returns `None` on 128-bit overflow.
     pub(crate) fn round(self, mode: RoundingMode, numerator: &BigInt, denominator: &BigUint) -> Option<i128> {
         let parts = numerator.magnitude() * self.divisor;
         let rounded =
@@ -135,7 +136,7 @@ impl RoundingUnit {
         Some(if numerator.sign() == Sign::Minus { -rounded } else { rounded })
     }
 
-    /// The same in whole minor units: what is posted.
+    /// Rounds to this unit and then to whole minor units, for posting.
     pub(crate) fn round_to_minor(
         self,
         mode: RoundingMode,
@@ -150,7 +151,7 @@ impl RoundingUnit {
 }
 
 impl fmt::Display for AnnualRate {
-    /// A decimal, as short as it can be.
+    /// Formats the rate as the shortest decimal.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.0 < 0 { "-" } else { "" };
         let (integer, decimals) =

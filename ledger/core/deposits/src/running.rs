@@ -1,6 +1,7 @@
-//! A deposit that is open, one period after the other: for books that keep its balances themselves.
+//! Period-by-period interest on an open deposit, for ledgers that track its balances themselves.
 //!
-//! **Invariant.** Period by period it earns what [`interest()`](crate::interest()) says of its whole life; tested here.
+//! **Invariant.** The periods together earn the same as [`interest()`](crate::interest()) calculates for the
+//! whole lifetime. Tested here.
 
 use crate::accrual::{Earned, rates};
 use crate::flow::{Flow, HalfMonth, PaidInterest};
@@ -13,55 +14,57 @@ use crate::terms::DepositTerms;
 use fen_terms::Day;
 use std::borrow::Cow;
 
-/// Savings or a current account under its terms.
+/// A savings or current account with its terms.
 #[derive(Clone, Copy, Debug)]
 pub struct RunningDeposit<'a> {
-    /// What was agreed.
+    /// The agreed terms.
     pub terms: &'a DepositTerms,
-    /// Its first day.
+    /// The opening date.
     pub opened_on: Day,
-    /// Whether a half month counts with its lowest balance, as books had it at first: what came and went within one cost nothing.
+    /// Whether a half month earns on its lowest balance, as in the ledger's original behaviour, where money
+    /// that entered and left within it did not reduce interest.
     pub has_lowest_half_months: bool,
 }
 
-/// The end of a period whose interest is posted.
+/// The end of an interest posting period.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PeriodEnd {
     /// The first day of the next period.
     pub to: Day,
-    /// The day that the interest is booked on.
+    /// The booking date of the interest.
     pub booked_on: Day,
-    /// Whether it earns interest from then on.
+    /// Whether the interest compounds from then on.
     pub compounds: bool,
 }
 
-/// What a period bore, in minor units: what was there earns, and what was overdrawn costs, each for itself.
+/// A period's interest in minor units, with credit and overdraft interest kept separate.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct EarnedInPeriod {
-    /// Interest on what was there; below zero at a negative rate.
+    /// Interest on the credit balance. Negative at a negative rate.
     pub on_credit: i128,
-    /// Interest on what was overdrawn; never above zero.
+    /// Interest on the overdraft. Never positive.
     pub on_overdraft: i128,
-    /// What is kept back of it.
+    /// Tax withheld.
     pub tax: i128,
 }
 
-/// What a period bore, in minor units.
+/// A period's net interest in minor units.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct PeriodInterest {
-    /// Below zero where the holder owes it.
+    /// Negative if the holder owes it.
     pub interest: i128,
-    /// What is kept back of it.
+    /// Tax withheld.
     pub tax: i128,
 }
 
 impl RunningDeposit<'_> {
-    /// The first day of its first period, which may lie before its opening: a month's lowest balance stands for all of the month.
+    /// Returns the first day of the first period. It may precede the opening date, because a month's lowest
+    /// balance applies to the whole month.
     pub fn first_day(&self) -> Day {
         if self.terms.balance.follows_months() { first_of_month(self.opened_on) } else { self.opened_on }
     }
 
-    /// The end of the period that begins on a day; `None` where interest is posted at the end alone.
+    /// Returns the end of the period that starts on `from`, or `None` if interest is posted only at the end.
     pub fn end_after(&self, from: Day) -> Option<PeriodEnd> {
         let flow = Flow::of([]);
         let interval = self.interval(&flow);
@@ -73,11 +76,12 @@ impl RunningDeposit<'_> {
         })
     }
 
-    /// What the days from `from` to `to` bear. `balances` are what earns from each day on, by day, posted interest that earns
-    /// among it; `is_whole` says whether the terms end a period there.
+    /// Returns the interest from `from` to `to`. `balances` lists the interest-bearing balances with their
+    /// start days in date order, including compounded interest. `is_full_period` indicates whether `to` is a
+    /// regular period end.
     ///
     /// # Errors
-    /// [`DepositStatus::AmountTooLarge`] beyond 96 bits.
+    /// Returns [`DepositStatus::AmountTooLarge`] if a balance exceeds 96 bits.
     pub fn earned(
         &self,
         from: Day,
@@ -96,10 +100,10 @@ impl RunningDeposit<'_> {
         Ok(PeriodInterest { interest: on_credit.saturating_add(on_overdraft), tax })
     }
 
-    /// The same of any balances that books can hold, interest on credit and on overdrafts apart.
+    /// Returns credit and overdraft interest separately, for any balances that a ledger can hold.
     ///
     /// # Errors
-    /// [`DepositStatus::AmountTooLarge`], where the interest itself is beyond 128 bits.
+    /// Returns [`DepositStatus::AmountTooLarge`] if the interest itself exceeds 128 bits.
     pub fn earned_apart(
         &self,
         from: Day,
@@ -140,7 +144,7 @@ mod tests {
     use super::*;
     use crate::{AnnualRate, Compounding, Deposit, Movement, Posting, PostingEvery, interest};
 
-    /// The postings of a life, reckoned period by period as books do.
+    /// Calculates a deposit's postings period by period, as the ledger does.
     fn by_periods(
         terms: &DepositTerms,
         movements: &[(Day, i128)],
@@ -152,7 +156,7 @@ mod tests {
         let mut all_movements: Vec<(Day, i128)> = movements.to_vec();
         while let Some(end) = running.end_after(from).filter(|end| end.to <= until) {
             all_movements.sort_by_key(|(on, _)| *on);
-            // Who withdraws money takes interest first that never earns.
+            // Withdrawals come from non-earning interest first.
             let may_take = |on: &Day, amount: i128| {
                 terms.compounding == Compounding::None && amount < 0 && (from..end.to).contains(on)
             };

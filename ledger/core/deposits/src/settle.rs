@@ -1,4 +1,4 @@
-//! From a deposit to its postings: terms that are kept, broken early, or outlived.
+//! Calculates a deposit's postings when it is held to maturity, withdrawn early, or left after maturity.
 
 use crate::accrual::{Earned, RoundingPeriod, simple_interest};
 use crate::count::Counting;
@@ -16,14 +16,15 @@ use fen_terms::{Day, DayCount, Money};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// What withdrawals take.
+/// The funds from which withdrawals are taken.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Withdrawals<'a> {
-    /// At first interest that was paid and does not earn, then what was deposited; but of savings, what was taken back took neither.
+    /// Paid non-earning interest first, then the principal. For savings, reversed payments are taken from
+    /// neither.
     InterestFirst(&'a [TakenBack]),
-    /// What was deposited: the books have told interest apart already.
+    /// The principal. The ledger has already separated out the interest.
     Principal,
-    /// The same, and more is refused: books before behaviour version 5.
+    /// The principal, and larger withdrawals are rejected. Used before behaviour version 5.
     PrincipalOnly,
 }
 
@@ -36,14 +37,14 @@ impl Withdrawals<'_> {
     }
 }
 
-/// What becomes of a deposit.
+/// The calculated postings of a deposit.
 #[derive(Default, Debug)]
 pub(crate) struct DepositPostings {
-    /// Every posting, by day.
+    /// All postings in date order.
     pub(crate) lines: Vec<Posting>,
-    /// What of its withdrawals was interest that it had paid, by day.
+    /// The parts of withdrawals that came from paid interest, in date order.
     pub(crate) withdrawn_interest: Vec<(Day, i128)>,
-    /// What of its interest was charged for overdrafts; not above zero.
+    /// The overdraft interest included in the total. Never positive.
     pub(crate) on_overdraft: i128,
 }
 
@@ -51,14 +52,14 @@ fn on_overdraft(postings: &[Posted]) -> i128 {
     postings.iter().map(|posted| posted.earned.on_overdraft).sum()
 }
 
-/// The postings that these movements lead to.
+/// Returns the postings that result from these movements.
 pub(crate) fn postings(
     deposit: &Deposit,
     movements: &[Movement],
     withdrawals: Withdrawals<'_>,
 ) -> Result<DepositPostings, DepositStatus> {
     let ends_on = deposit.ends_on();
-    // What happens early can be agreed for savings, too, which never mature.
+    // Early withdrawal terms may also apply to savings, which never mature.
     let no_maturity = deposit.terms.early.map(|_| Day::MAX);
     let Some(matures_on) = deposit.matures_on().or(no_maturity) else {
         let flow = withdrawals.flow(movements);
@@ -79,7 +80,7 @@ pub(crate) fn postings(
     Ok(DepositPostings { lines: term.lines, withdrawn_interest: term.withdrawn_interest, on_overdraft: term.on_overdraft })
 }
 
-/// What came and went on each day together.
+/// Nets the movements of each day.
 fn by_day(movements: &[Movement]) -> Vec<Movement> {
     let mut sums: BTreeMap<Day, i128> = BTreeMap::new();
     for movement in movements {
@@ -88,13 +89,13 @@ fn by_day(movements: &[Movement]) -> Vec<Movement> {
     sums.into_iter().map(|(on, amount)| Movement { on, amount, booked_on: None }).collect()
 }
 
-/// An amount that leaves a term deposit before it matures; all, where none is named.
+/// An early withdrawal from a term deposit. No amount means the full balance.
 struct EarlyWithdrawal {
     on: Day,
     amount: Option<i128>,
 }
 
-/// What stays an ordinary movement, and what leaves early, by day.
+/// Separates ordinary movements from early withdrawals, in date order.
 fn split_early_withdrawals(
     deposit: &Deposit,
     movements: &[Movement],
@@ -126,14 +127,15 @@ fn split_early_withdrawals(
             early_withdrawals.push(EarlyWithdrawal { on: separate_part.on, amount: Some(separate_part.amount.saturating_neg()) });
         }
     } else if part.is_none() {
-        // A certificate that ends early was taken out then; of savings that must be said.
+        // A term deposit that ends early is withdrawn on that date. For savings, the closure must be
+        // explicit.
         let is_closed = deposit.closed_on.is_some() || (deposit.terms.term.is_some() && early_withdrawals.is_empty());
         if until < matures_on && is_closed {
             early_withdrawals.push(EarlyWithdrawal { on: until, amount: None });
         }
     }
     early_withdrawals.sort_by_key(|early_withdrawals| early_withdrawals.on);
-    // What goes on one day goes together.
+    // Merge withdrawals on the same day.
     early_withdrawals.dedup_by(|later, earlier| {
         let both = earlier.amount.zip(later.amount).filter(|_| earlier.on == later.on);
         earlier.amount = both.map(|(one, other)| one + other).or(earlier.amount);
@@ -142,8 +144,9 @@ fn split_early_withdrawals(
     (ordinary, early_withdrawals)
 }
 
-/// The withdrawal that the stated part is of: the one on `closed_on`, or the first that is as large where no day is stated. What
-/// it exceeds the part by was free to go, as 2,000 a month of a German savings book.
+/// Returns the withdrawal that contains the specified early part: the one on `closed_on`, or the first that
+/// is large enough if no date is given. Any excess over the part is penalty-free, like the 2,000 per month on
+/// a German savings book.
 fn withdrawal_with_part(deposit: &Deposit, part: i128) -> Option<Movement> {
     let contains_part = |movement: &&Movement| {
         movement.amount <= part.saturating_neg() && deposit.closed_on.is_none_or(|day| day == movement.on)
@@ -151,7 +154,7 @@ fn withdrawal_with_part(deposit: &Deposit, part: i128) -> Option<Movement> {
     deposit.movements.iter().find(contains_part).copied()
 }
 
-/// The part that is taken out, unless it is among the movements, too.
+/// Returns the early part as a movement, unless the movements already include it.
 pub(crate) fn separate_part_movement(deposit: &Deposit) -> Option<Movement> {
     let part = i128::try_from(deposit.terms.early?.part?.get()).unwrap_or(i128::MAX);
     let on = deposit.closed_on.unwrap_or(deposit.through);
@@ -173,51 +176,51 @@ fn interval<'a>(terms: &'a DepositTerms, flow: &'a Flow, (from, until): (Day, Da
     DepositInterval { terms, flow, from, until, earning: 0, settles, paid: PaidInterest::default() }
 }
 
-/// All interest of postings before a day.
+/// Returns the total interest of the postings before a day.
 fn sum_before(postings: &[Posted], day: Option<Day>) -> i128 {
     let before = postings.iter().filter(|posted| day.is_none_or(|day| posted.on < day));
     before.map(|posted| posted.earned.on_credit + posted.earned.on_overdraft).sum()
 }
 
-/// A time in which nothing was taken out of a term deposit early.
+/// An interval of a term deposit with no early withdrawal.
 pub(crate) struct TermStage {
-    /// What was on deposit, as if what had left before had never been.
+    /// The balances, as if the amounts withdrawn earlier had never been deposited.
     flow: Flow,
-    /// Its postings are those of these days; the last stage has no end.
+    /// The date range of the stage's postings. The last stage is open-ended.
     days: (Day, Option<Day>),
-    /// What was taken out at its end.
+    /// The early withdrawal that ends the stage.
     part: Option<EarlyPart>,
 }
 
-/// A part that was taken out early.
+/// An amount that was withdrawn early.
 pub(crate) struct EarlyPart {
     flow: Flow,
-    /// When it went.
+    /// The withdrawal date.
     pub(crate) on: Day,
-    /// How much.
+    /// The amount withdrawn.
     pub(crate) amount: i128,
-    /// The interest on it that was posted before.
+    /// The interest already posted on that amount.
     pub(crate) posted: i128,
 }
 
-/// A term deposit on its way to maturity.
+/// The calculation state of a term deposit up to maturity.
 pub(crate) struct TermDeposit<'a> {
     deposit: &'a Deposit,
-    /// The end of its term, or of its life.
+    /// The maturity date, or the deposit's end date if that is earlier.
     until: Day,
     settles: bool,
-    /// What is still on deposit, as if the rest had never been.
+    /// The balances still on deposit, as if the rest had never been deposited.
     flow: Flow,
     lines: Vec<Posting>,
     withdrawn_interest: Vec<(Day, i128)>,
-    /// Interest that was paid and does not earn.
+    /// Paid interest that does not earn interest.
     paid: PaidInterest,
     on_overdraft: i128,
     stages: Vec<TermStage>,
 }
 
 impl<'a> TermDeposit<'a> {
-    /// Its whole life.
+    /// Calculates the deposit's whole term.
     pub(crate) fn calculate(
         deposit: &'a Deposit,
         movements: &[Movement],
@@ -230,12 +233,13 @@ impl<'a> TermDeposit<'a> {
         };
         let ends_on = deposit.ends_on();
         let until = ends_on.min(matures_on);
-        // A part that is stated is one of a single withdrawal; older books go on as they were.
+        // A specified early part belongs to a single withdrawal. Older behaviour versions keep their original
+        // treatment.
         let keeps_movements_separate = deposit.terms.early.is_some_and(|early| early.part.is_some())
             || withdrawals == Withdrawals::PrincipalOnly;
         let movements = if keeps_movements_separate { Cow::Borrowed(movements) } else { Cow::Owned(by_day(movements)) };
         let (ordinary, early_withdrawals) = split_early_withdrawals(deposit, &movements, until, matures_on);
-        // Who takes out a part of a certificate leaves the rest to earn on until it matures.
+        // After a partial withdrawal from a term deposit, the rest continues to earn until maturity.
         let keeps_earning = deposit.terms.term.is_some() && deposit.terms.early.is_some();
         let is_fully_withdrawn = early_withdrawals.last().is_some_and(|withdrawal| withdrawal.amount.is_none());
         let mut term = TermDeposit {
@@ -253,11 +257,11 @@ impl<'a> TermDeposit<'a> {
         Ok(term)
     }
 
-    /// Up to maturity, or to the end if that comes first.
+    /// Calculates up to maturity, or to the end date if that comes first.
     fn mature(&mut self, early_withdrawals: &[EarlyWithdrawal], withdrawals: Withdrawals<'_>) -> Result<(), DepositStatus> {
         let opened_on = self.deposit.opened_on;
         let terms = &self.deposit.terms;
-        // A part that is stated is one of the deposit.
+        // A specified early part always comes from the principal.
         let withdraws_interest_first = matches!(withdrawals, Withdrawals::InterestFirst(_))
             && terms.compounding == Compounding::None
             && terms.early.is_none_or(|early| early.part.is_none());
@@ -274,7 +278,7 @@ impl<'a> TermDeposit<'a> {
             let balance = self.flow.at(withdrawal.on.plus_days(-1).unwrap_or(withdrawal.on).max(opened_on));
             let mut amount = withdrawal.amount.map_or(balance, |amount| amount - withdrawn_interest);
             if amount > balance {
-                // What goes beyond the deposit is interest that it was paid, and earned on.
+                // Any amount beyond the principal is paid interest that has compounded.
                 let paid = match withdrawals {
                     Withdrawals::InterestFirst(_) => self.lines.iter().map(Posting::signed).sum(),
                     Withdrawals::Principal => i128::MAX,
@@ -291,7 +295,7 @@ impl<'a> TermDeposit<'a> {
                 self.stages.push(TermStage { flow: self.flow.clone(), days, part: None });
                 continue;
             }
-            // Everything that was there at some time goes where all is taken out.
+            // A full withdrawal covers everything that was ever on deposit.
             let cut = if withdrawal.amount.is_some() { amount } else { i128::MAX };
             let (part, rest) = self.flow.split(cut);
             let planned_rest = run_on(&rest, self.settles)?;
@@ -324,13 +328,13 @@ impl<'a> TermDeposit<'a> {
         Ok(())
     }
 
-    /// After maturity, by [`terms_after`]: simple interest, posted at the end.
+    /// Returns the interval after maturity, under [`terms_after`]: simple interest, posted at the end.
     fn after_maturity<'l>(&'l self, after_maturity: AfterMaturity, terms: &'l DepositTerms, days: (Day, Day)) -> DepositInterval<'l> {
         let withdrawn_interest: i128 = self.withdrawn_interest.iter().map(|(_, amount)| *amount).sum();
         let paid = self.paid.clone();
         let (earning, paid) = match after_maturity.on {
             MaturedOn::Deposit => (0, paid),
-            // Interest that earns is a part of the deposit.
+            // Interest that earns interest is part of the principal.
             MaturedOn::DepositAndInterest => {
                 (self.lines.iter().map(Posting::signed).sum::<i128>() - withdrawn_interest, paid.capitalised())
             }
@@ -339,7 +343,8 @@ impl<'a> TermDeposit<'a> {
     }
 }
 
-/// The terms of a deposit that stays after it matured: as a current account has them, whose days are counted as they are.
+/// Returns the terms for a deposit that remains after maturity: those of a current account, counting actual
+/// days.
 fn terms_after(terms: &DepositTerms, after: AfterMaturity) -> DepositTerms {
     let day_count = match terms.day_count {
         Counting::Months => Counting::Days(DayCount::Actual360),
@@ -356,12 +361,13 @@ fn terms_after(terms: &DepositTerms, after: AfterMaturity) -> DepositTerms {
     }
 }
 
-/// Takes a period and what was posted for it; of a part that was taken out early, with that.
+/// A callback that receives a period and its posting, along with the early withdrawal that it belongs to, if
+/// any.
 pub(crate) type PeriodVisitor<'a> =
     &'a mut dyn FnMut(Option<&EarlyPart>, &RoundingPeriod<'_>, &Posted) -> Result<(), DepositStatus>;
 
-/// Hands out each period of a deposit by its value dates, in the order of their postings. What was taken out early has periods of its
-/// own, by what the terms agree on for that.
+/// Visits each period of a deposit by value date, in posting order. Amounts withdrawn early have their own
+/// periods under the early withdrawal terms.
 pub(crate) fn each_period(
     deposit: &Deposit,
     reversals: &[TakenBack],
@@ -396,7 +402,7 @@ pub(crate) fn each_period(
     Ok(())
 }
 
-/// What is posted when a part is taken out early, of which `before` was posted already.
+/// Returns the postings for an early withdrawal on which `before` has already been posted as interest.
 fn settle_early(
     deposit: &Deposit,
     part: &Flow,
@@ -417,7 +423,7 @@ fn settle_early(
     Ok([interest, clawback, tax, penalty].into_iter().filter(|line| line.amount != 0).collect())
 }
 
-/// The terms that hold for the time that a deposit lasted.
+/// Returns the terms that apply to the time that an early withdrawal was held.
 fn early_terms(terms: &DepositTerms, early: Early, (opened_on, on): (Day, Day)) -> DepositTerms {
     let mut terms = terms.clone();
     let annual_rate = match early.way {
@@ -440,7 +446,7 @@ fn early_terms(terms: &DepositTerms, early: Early, (opened_on, on): (Day, Day)) 
     terms
 }
 
-/// The simple interest of the days that are lost, on what is taken out.
+/// Returns the penalty on an early withdrawal: simple interest for the forfeited days.
 fn forfeited_interest(deposit: &Deposit, early: Early, on: Day, amount: i128) -> Result<i128, DepositStatus> {
     if early.way != EarlyWay::LostDays {
         return Ok(0);
@@ -458,7 +464,7 @@ fn posting_lines(postings: &[Posted]) -> Vec<Posting> {
     iter_posting_lines(postings.iter()).collect()
 }
 
-/// Postings as they are told: what is nothing is left out.
+/// Converts interest results to posting lines, omitting zero amounts.
 fn iter_posting_lines<'p>(postings: impl Iterator<Item = &'p Posted>) -> impl Iterator<Item = Posting> {
     let lines = postings.flat_map(|posted| {
         let Posted { on, earned: Earned { on_credit, on_overdraft }, tax } = *posted;

@@ -1,21 +1,24 @@
-//! Why the interest of a deposit cannot be reckoned, and the rules that its terms must keep.
+//! Reasons why a deposit's interest cannot be calculated, and validation of its terms.
 
 use crate::terms::{Backdated, Deposit, DepositTerms, EarlyWay, Movement, PostingEvery, Term, Tier};
 use fen_terms::{Day, Money, named};
 
-/// The most movements of a deposit.
+/// Maximum number of movements per deposit.
 pub const MOVEMENTS_MAX: usize = 100_000;
-/// The most times that interest compounds before it is posted: 54 years of days. Each time its exact figure grows.
+/// Maximum number of compoundings before a posting: 54 years of daily compounding. Each one enlarges the
+/// exact fraction.
 pub const COMPOUNDINGS_MAX: usize = 20_000;
-/// The most late bookings and early withdrawals of which each has all of the deposit's life reckoned anew.
+/// Maximum number of backdated entries and early withdrawals, each of which recalculates the deposit's whole
+/// lifetime.
 pub const CORRECTIONS_MAX: usize = 1_000;
-/// The most taxes on the interest of a deposit.
+/// Maximum number of taxes on a deposit's interest.
 const TAXES_MAX: usize = 8;
-/// The most rate changes of a deposit, and the most tiers of a rate.
+/// Maximum number of rate changes per deposit, and of tiers per rate.
 pub const CHANGES_MAX: usize = 1_000;
 
 named! {
-    /// Why the interest of a deposit cannot be reckoned, in checking order; the first that applies is the answer.
+    /// The reason why a deposit's interest cannot be calculated, in validation order. The first that applies
+    /// is returned.
     #[allow(missing_docs, reason = "each name says its rule in words; `help` says what to do")]
     DepositStatus: u16, field, help {
         ThroughMustFollowOpening = 0, "through_must_follow_opened_on", "through",
@@ -59,7 +62,7 @@ impl DepositStatus {
 impl core::error::Error for DepositStatus {}
 
 impl Deposit {
-    /// The day that a term deposit matures.
+    /// Returns the maturity date of a term deposit.
     pub fn matures_on(&self) -> Option<Day> {
         match self.terms.term? {
             Term::Months(months) => self.opened_on.plus_months(i32::from(months)),
@@ -67,13 +70,13 @@ impl Deposit {
         }
     }
 
-    /// The first day that earns nothing.
+    /// Returns the first day that earns no interest.
     pub fn ends_on(&self) -> Day {
         let is_partial = self.terms.early.is_some_and(|early| early.part.is_some());
         self.closed_on.filter(|_| !is_partial).unwrap_or(self.through)
     }
 
-    /// Whether the interest can be reckoned.
+    /// Checks that the interest can be calculated.
     pub(crate) fn check(&self) -> Result<(), DepositStatus> {
         if self.through <= self.opened_on {
             return Err(DepositStatus::ThroughMustFollowOpening);
@@ -98,13 +101,13 @@ impl Deposit {
         self.check_terms()
     }
 
-    /// Whether its terms are of a kind that can be reckoned.
+    /// Checks that the terms are supported.
     pub(crate) fn check_terms(&self) -> Result<(), DepositStatus> {
         self.terms.check()?;
         self.check_term()
     }
 
-    /// How many movements have the deposit's life reckoned anew.
+    /// Returns the number of movements that trigger a recalculation of the deposit's lifetime.
     fn corrections(&self) -> usize {
         let corrects = self.terms.backdated == Backdated::CorrectNow;
         let is_early = self.terms.early.is_some();
@@ -138,10 +141,10 @@ impl crate::terms::Early {
 }
 
 impl DepositTerms {
-    /// Whether they say what a deposit earns that is taken out early, or stays.
+    /// Checks that the terms define the interest for early withdrawal and after maturity.
     ///
     /// # Errors
-    /// The first rule that they break.
+    /// Returns the first rule that the terms violate.
     pub fn check_end(&self) -> Result<(), DepositStatus> {
         if self.term.is_none() && self.after_maturity.is_some() {
             return Err(DepositStatus::TermMissing);
@@ -153,10 +156,10 @@ impl DepositTerms {
         if is_complete { Ok(()) } else { Err(DepositStatus::EarlyRateMissing) }
     }
 
-    /// Whether interest can be reckoned by them.
+    /// Checks that interest can be calculated from these terms.
     ///
     /// # Errors
-    /// The first rule that they break.
+    /// Returns the first rule that the terms violate.
     pub fn check(&self) -> Result<(), DepositStatus> {
         let is_increasing = |tiers: &[Tier]| {
             !tiers.is_empty() && tiers.is_sorted_by(|earlier, later| earlier.above < later.above)

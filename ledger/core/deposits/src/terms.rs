@@ -1,4 +1,4 @@
-//! What was agreed for a deposit: the options in which banks differ, as data.
+//! The terms of a deposit: the options that differ between banks, expressed as data.
 
 use crate::count::Counting;
 use crate::rate::{AnnualRate, RoundingUnit};
@@ -6,65 +6,66 @@ use fen_terms::{Day, DayCount, Money, Percent, RoundingMode, named};
 use std::borrow::Cow;
 
 named! {
-    /// What of a balance a tier's rate is paid on.
+    /// The part of a balance that a tier's rate applies to.
     TierRule {
-        /// On all of it, by the tier that it reaches.
+        /// The entire balance earns the rate of the tier that it reaches.
         WholeBalance = 1, "whole_balance";
-        /// On the part that lies in the tier.
+        /// Each part of the balance earns the rate of its own tier.
         ByParts = 2, "by_parts";
     }
 }
 
 named! {
-    /// What a new rate does to the period that it falls in.
+    /// How a rate change affects the period in which it occurs.
     ChangeRule {
-        /// It counts from its day on.
+        /// The new rate applies from its effective date.
         ByDays = 1, "by_days";
-        /// The rate on the day of settlement counts for the whole period.
+        /// The rate on the settlement day applies to the entire period.
         RateOfPostingDay = 2, "rate_of_posting_day";
     }
 }
 
 named! {
-    /// The balance that earns.
+    /// How the interest-earning balance is determined.
     BalanceRule {
-        /// What is there at the end of each day.
+        /// The balance at the end of each day.
         EndOfDay = 1, "end_of_day";
-        /// The average of these over the period.
+        /// The average end-of-day balance over the period.
         Average = 2, "average";
-        /// The lowest of each month, from the end of the 10th day on.
+        /// The lowest balance of each month from the end of the 10th day onwards.
         LowestFrom10th = 3, "lowest_from_10th";
-        /// What is there for the whole of a half month: from the 1st to the 15th, from the 16th to the month's end.
+        /// The balance held for an entire half month: from the 1st to the 15th, or from the 16th to the end
+        /// of the month.
         HalfMonths = 4, "half_months";
     }
 }
 
 named! {
-    /// By what a minimum is judged.
+    /// How a minimum balance is checked.
     MinimumBy {
-        /// Each day for itself.
+        /// Separately for each day.
         Day = 1, "day";
-        /// The average of the period, for all of it.
+        /// Once for the entire period, against its average balance.
         Average = 2, "average";
     }
 }
 
 named! {
-    /// When interest begins to earn interest.
+    /// How often interest is compounded.
     Compounding {
         /// Never.
         None = 1, "none";
-        /// Each day.
+        /// Daily.
         Daily = 2, "daily";
-        /// Each month.
+        /// Monthly.
         Monthly = 3, "monthly";
         /// Every three months.
         Quarterly = 4, "quarterly";
         /// Every six months.
         HalfYearly = 5, "half_yearly";
-        /// Each year.
+        /// Yearly.
         Yearly = 6, "yearly";
-        /// When it is posted.
+        /// Whenever interest is posted.
         WhenPosted = 7, "when_posted";
     }
 }
@@ -72,99 +73,99 @@ named! {
 named! {
     /// How often interest is posted.
     PostingEvery {
-        /// Each month.
+        /// Monthly.
         Month = 1, "month";
-        /// Each quarter.
+        /// Quarterly.
         Quarter = 2, "quarter";
-        /// Each half-year.
+        /// Half-yearly.
         HalfYear = 3, "half_year";
-        /// Each year.
+        /// Yearly.
         Year = 4, "year";
-        /// At the end alone.
+        /// Only at the end of the deposit.
         End = 5, "end";
-        /// Each day.
+        /// Daily.
         Day = 6, "day";
-        /// Each week: of savings from Monday to Sunday.
+        /// Weekly. For savings, a week runs from Monday to Sunday.
         Week = 7, "week";
     }
 }
 
 named! {
-    /// On which day a period's interest is booked.
+    /// The day on which a period's interest is booked.
     Booked {
         /// On the last day of the period.
         LastDay = 1, "last_day";
-        /// On the day after.
+        /// On the following day.
         NextDay = 2, "next_day";
     }
 }
 
 named! {
-    /// What is rounded.
+    /// The granularity at which interest is rounded.
     RoundedEach {
-        /// The interest of a whole period.
+        /// The interest of an entire period.
         Posting = 1, "posting";
         /// The interest of each day.
         Day = 2, "day";
-        /// What each tier bore in a period.
+        /// The interest of each tier in a period.
         Tier = 3, "tier";
     }
 }
 
 named! {
-    /// What a term deposit that is taken out early earns.
+    /// How interest is calculated when a term deposit is withdrawn early.
     EarlyWay {
-        /// Another rate for all of its time.
+        /// A different rate for the entire time held.
         OtherRate = 1, "other_rate";
-        /// The agreed rate, less the interest of some days.
+        /// The agreed rate, less the interest for a number of days.
         LostDays = 2, "lost_days";
-        /// The agreed rate less some points, for all of its time.
+        /// The agreed rate less some percentage points, for the entire time held.
         RateCut = 3, "rate_cut";
-        /// The rate of the longest term that it would have reached, for all of its time.
+        /// The rate of the longest term that the deposit would have completed, for the entire time held.
         RateOfTimeHeld = 4, "rate_of_time_held";
     }
 }
 
 named! {
-    /// What an overdraft costs interest on, where a part of it is free.
+    /// The amount that accrues overdraft interest when part of the overdraft is interest-free.
     ChargedOverdraft {
-        /// What is beyond the free part.
+        /// Only the amount beyond the free part.
         BeyondFree = 1, "beyond_free";
-        /// All of it, once it is beyond the free part.
+        /// The entire overdraft, once it exceeds the free part.
         AllBeyondFree = 2, "all_beyond_free";
     }
 }
 
 named! {
-    /// What earns interest after maturity.
+    /// The amount that earns interest after maturity.
     MaturedOn {
-        /// What was deposited.
+        /// The principal only.
         Deposit = 1, "deposit";
-        /// That and its interest.
+        /// The principal and its interest.
         DepositAndInterest = 2, "deposit_and_interest";
     }
 }
 
 named! {
-    /// What a movement that is booked after its value date does to interest that is posted already.
+    /// How a backdated movement affects interest that is already posted.
     Backdated {
-        /// The old postings are made anew.
+        /// The earlier postings are recalculated and replaced.
         Rebook = 1, "rebook";
-        /// They stay, and the difference is posted when the movement is booked.
+        /// The earlier postings remain, and the difference is posted when the movement is booked.
         CorrectNow = 2, "correct_now";
     }
 }
 
-/// The rate of balances above an amount.
+/// The rate for balances above a threshold.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Tier {
-    /// What the balance must exceed.
+    /// The threshold that the balance must exceed.
     pub above: Money,
-    /// Its rate.
+    /// The tier's rate.
     pub annual_rate: AnnualRate,
 }
 
-/// Rates from a day on.
+/// A set of rates that applies from a given day.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct RateChange {
     /// The first day of the new rates.
@@ -173,159 +174,161 @@ pub struct RateChange {
     pub tiers: Vec<Tier>,
 }
 
-/// The least balance that earns.
+/// The minimum balance for earning interest.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Minimum {
-    /// What must be there.
+    /// The required balance.
     pub amount: Money,
-    /// At the end of a day, or on average.
+    /// Whether the end-of-day or the average balance is checked.
     pub by: MinimumBy,
 }
 
 /// When interest is posted.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Posting {
-    /// How often.
+    /// The posting frequency.
     pub every: PostingEvery,
-    /// The last day of a period in its last month; the month's end where it is not stated or the month is shorter.
+    /// The day on which a period ends in its last month. The end of the month is used if this is unset or the
+    /// month is shorter.
     pub last_day: Option<u8>,
-    /// The day that it is booked on.
+    /// The day on which the interest is booked.
     pub booked: Option<Booked>,
 }
 
-/// How interest becomes money.
+/// How interest is rounded to an amount.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct InterestRounding {
-    /// Which neighbour.
+    /// The rounding mode.
     pub mode: RoundingMode,
-    /// To what.
+    /// The unit to round to.
     pub to: RoundingUnit,
-    /// What is rounded.
+    /// The granularity of rounding.
     pub each: RoundedEach,
 }
 
-/// What a balance below zero costs.
+/// The interest terms for a negative balance.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Overdraft {
-    /// Its rate.
+    /// The overdraft rate.
     pub annual_rate: AnnualRate,
-    /// The part of it that costs nothing.
+    /// The interest-free part of the overdraft.
     pub free: Money,
 }
 
-/// Tax that the bank keeps back from interest.
+/// A tax that the bank withholds from interest.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Withholding {
-    /// How much of the interest.
+    /// The tax rate, as a percentage of the interest.
     pub percent: Percent,
-    /// Which neighbour, ...
+    /// The rounding mode.
     pub mode: RoundingMode,
-    /// ... of what.
+    /// The unit to round to.
     pub to: RoundingUnit,
 }
 
-/// The rate of a deposit that was held for so long.
+/// The rate for a deposit that was held for a minimum time.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct HeldRate {
-    /// For how many whole months at least.
+    /// The minimum number of complete months.
     pub months: u16,
-    /// Its rate.
+    /// The rate that applies.
     pub annual_rate: AnnualRate,
 }
 
-/// Rates of a deposit's first months.
+/// Introductory rates for a deposit's first months.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct IntroductoryRates {
-    /// For how many months from its opening.
+    /// The number of months from the opening date.
     pub months: u16,
     /// The rates.
     pub tiers: Vec<Tier>,
 }
 
-/// How long a term deposit lasts.
+/// The duration of a term deposit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Term {
-    /// So many months from its opening.
+    /// A number of months from the opening date.
     Months(u16),
-    /// Until a day.
+    /// A fixed maturity date.
     MaturesOn(Day),
 }
 
-/// What happens when a term deposit is taken out before it matures.
+/// The terms for withdrawing a term deposit before maturity.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Early {
-    /// The way.
+    /// The calculation method.
     pub way: EarlyWay,
-    /// The rate for the time that it lasted; the agreed one where none is stated.
+    /// The rate for the time held. Defaults to the agreed rate.
     pub annual_rate: Option<AnnualRate>,
-    /// Points that are taken off the rate.
+    /// The percentage points deducted from the rate.
     pub less: AnnualRate,
-    /// Days whose interest is lost.
+    /// The number of days of interest that are forfeited.
     pub days: u16,
-    /// The part that is taken out; all, where none is stated.
+    /// The amount withdrawn. Defaults to the entire deposit.
     pub part: Option<Money>,
 }
 
-/// What a deposit earns that stays after it matured.
+/// The interest terms for a deposit that is not withdrawn at maturity.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct AfterMaturity {
-    /// Its rate.
+    /// The rate after maturity.
     pub annual_rate: AnnualRate,
-    /// What earns it.
+    /// The amount that earns this rate.
     pub on: MaturedOn,
 }
 
 /// The terms of a deposit.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct DepositTerms {
-    /// The rates at the opening, by balance; one tier above nothing is a single rate.
+    /// The rates at opening, by balance. A single tier above zero is a flat rate.
     pub tiers: Vec<Tier>,
-    /// What a tier's rate is paid on.
+    /// The part of the balance that a tier's rate applies to.
     pub tier_rule: TierRule,
-    /// Later rates, by day.
+    /// Later rate changes, by date.
     pub changes: Vec<RateChange>,
-    /// What a change does to the period that it falls in.
+    /// How a rate change affects the period in which it occurs.
     pub change_rule: ChangeRule,
-    /// The balance that earns.
+    /// How the interest-earning balance is determined.
     pub balance: BalanceRule,
-    /// The least balance that earns.
+    /// The minimum balance for earning interest.
     pub minimum: Option<Minimum>,
-    /// How days become a fraction of a year.
+    /// The day count convention.
     pub day_count: Counting,
-    /// When interest begins to earn interest.
+    /// How often interest is compounded.
     pub compounding: Compounding,
     /// When interest is posted.
     pub posting: Posting,
-    /// How it becomes money.
+    /// How interest is rounded.
     pub rounding: InterestRounding,
-    /// Balances earn in whole numbers of this; what is left over earns nothing.
+    /// Balances earn interest in whole multiples of this amount; the remainder earns nothing.
     pub whole_units: Option<Money>,
-    /// What a balance below zero costs; nothing, where this is not stated.
+    /// The interest on a negative balance. If unset, none is charged.
     pub overdraft: Option<Overdraft>,
-    /// Tax on interest.
+    /// The withholding tax on interest.
     pub withholding: Option<Withholding>,
-    /// How long it lasts, if it is a term deposit.
+    /// The duration, for a term deposit.
     pub term: Option<Term>,
-    /// What happens when it is taken out early.
+    /// The terms for early withdrawal.
     pub early: Option<Early>,
-    /// What it earns when it stays.
+    /// The interest after maturity.
     pub after_maturity: Option<AfterMaturity>,
-    /// What late bookings do.
+    /// How backdated movements are handled.
     pub backdated: Backdated,
-    /// Taxes beside [`Self::withholding`], each rounded by itself.
+    /// Taxes in addition to [`Self::withholding`], each rounded separately.
     pub further_taxes: Vec<Withholding>,
-    /// What of an overdraft costs interest.
+    /// The part of an overdraft that accrues interest.
     pub charged_overdraft: ChargedOverdraft,
-    /// The month in which the posting year ends, from 1 to 12; December where none is stated.
+    /// The month in which the posting year ends, from 1 to 12. Defaults to December.
     pub year_ends_in: Option<u8>,
-    /// What [`EarlyWay::RateOfTimeHeld`] pays, by time.
+    /// The rates that [`EarlyWay::RateOfTimeHeld`] pays, by time held.
     pub held_rates: Vec<HeldRate>,
-    /// Rates of the first months, in place of all others.
+    /// Introductory rates, which replace all other rates in the first months.
     pub introductory: Option<IntroductoryRates>,
 }
 
 impl DepositTerms {
-    /// A single rate on each day's balance, actual days over 365, posted at the end and rounded half up to the minor unit.
+    /// Returns terms with a single rate on the daily balance, actual/365, posted at the end and rounded half
+    /// up to the minor unit.
     pub fn simple(annual_rate: AnnualRate) -> DepositTerms {
         DepositTerms {
             tiers: vec![Tier { above: Money::ZERO, annual_rate }],
@@ -357,7 +360,8 @@ impl DepositTerms {
         }
     }
 
-    /// Whether more is stated than the first products could: books take that from behaviour version 5 on.
+    /// Returns whether the terms use fields that the first products lacked. The ledger accepts those from
+    /// behaviour version 5.
     pub fn has_later_fields(&self) -> bool {
         !self.further_taxes.is_empty()
             || self.charged_overdraft != ChargedOverdraft::BeyondFree
@@ -368,13 +372,14 @@ impl DepositTerms {
             || matches!(self.posting.every, PostingEvery::Day | PostingEvery::Week)
     }
 
-    /// Whether rates of its first months hold on a day for a deposit that was opened on another.
+    /// Returns whether introductory rates apply on `today` to a deposit opened on `opened_on`.
     pub fn has_first_rates(&self, opened_on: Day, today: Day) -> bool {
         let ends_on = self.introductory.as_ref().map(|introductory| opened_on.plus_months(i32::from(introductory.months)));
         ends_on.is_some_and(|ends_on| ends_on.is_none_or(|ends_on| today < ends_on))
     }
 
-    /// The terms of a deposit that was opened on a day: the rates of its first months are changes by date.
+    /// Returns the terms for a deposit opened on a given day, with the introductory rates converted to dated
+    /// rate changes.
     pub fn since_opening(&self, opened_on: Day) -> Cow<'_, DepositTerms> {
         let Some(introductory) = &self.introductory else { return Cow::Borrowed(self) };
         let ends_on = opened_on.plus_months(i32::from(introductory.months)).unwrap_or(Day::MAX);
@@ -390,14 +395,14 @@ impl DepositTerms {
         })
     }
 
-    /// All taxes on interest.
+    /// Returns all taxes on interest.
     pub(crate) fn taxes(&self) -> impl Iterator<Item = &Withholding> {
         self.withholding.iter().chain(&self.further_taxes)
     }
 }
 
 impl BalanceRule {
-    /// Whether it looks at parts of a calendar month.
+    /// Returns whether the rule is based on parts of a calendar month.
     pub(crate) const fn follows_months(self) -> bool {
         match self {
             Self::LowestFrom10th | Self::HalfMonths => true,
@@ -407,7 +412,7 @@ impl BalanceRule {
 }
 
 impl DepositTerms {
-    /// How days are counted: a half month is half of a month, where months count.
+    /// Returns the effective day count. When counting by months, a half month counts as half of a month.
     pub(crate) fn effective_day_count(&self) -> Counting {
         if self.balance == BalanceRule::HalfMonths && self.day_count == Counting::Months {
             Counting::Days(DayCount::Thirty360)
@@ -417,53 +422,53 @@ impl DepositTerms {
     }
 }
 
-/// Money that comes or goes.
+/// A deposit or withdrawal.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Movement {
-    /// Its value date: a deposit earns from this day on, a withdrawal no more.
+    /// The value date. A deposit earns interest from this day, and a withdrawal stops earning on it.
     pub on: Day,
-    /// Minor units; below zero is a withdrawal.
+    /// The amount in minor units; negative for a withdrawal.
     pub amount: i128,
-    /// When the books learned of it, if that was later.
+    /// The booking date, if it is later than the value date.
     pub booked_on: Option<Day>,
 }
 
-/// A payment that was taken back, with the value dates of both. From the later one on, what of a balance is interest that was paid and
-/// earns nothing is as if neither had been.
+/// A reversed payment, with the value dates of the payment and its reversal. From the later date, the
+/// non-compounding interest in the balance is calculated as if neither had occurred.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct TakenBack {
-    /// The payment's.
+    /// The value date of the payment.
     pub paid_on: Day,
-    /// That of what took it back.
+    /// The value date of the reversal.
     pub back_on: Day,
-    /// What the payment brought, in minor units; below zero is what it took.
+    /// The amount of the payment in minor units; negative for a withdrawal.
     pub amount: i128,
 }
 
 impl TakenBack {
-    /// The day from which it never was.
+    /// Returns the day from which the payment is treated as never made.
     pub fn since(&self) -> Day {
         self.paid_on.max(self.back_on)
     }
 
-    /// What the two brought on a day.
+    /// Returns the net amount that the payment and its reversal moved on a day.
     pub fn moved(&self, on: Day) -> i128 {
         let part = |day: Day, amount: i128| if day == on { amount } else { 0 };
         part(self.paid_on, self.amount) + part(self.back_on, self.amount.saturating_neg())
     }
 }
 
-/// One deposit: its life and its terms.
+/// A deposit with its history and terms.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Deposit {
-    /// The day that it was opened.
+    /// The opening date.
     pub opened_on: Day,
-    /// The first day that earns nothing.
+    /// The first day that earns no interest.
     pub through: Day,
-    /// The day that it was closed, if that is earlier.
+    /// The closing date, if it is earlier.
     pub closed_on: Option<Day>,
-    /// What came and went.
+    /// The deposits and withdrawals.
     pub movements: Vec<Movement>,
-    /// What was agreed.
+    /// The agreed terms.
     pub terms: DepositTerms,
 }

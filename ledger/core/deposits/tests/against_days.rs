@@ -1,4 +1,5 @@
-//! Interest by stretches of days against a model that walks every day with fractions, on random terms and movements.
+//! Compares interval-based interest with a day-by-day model in exact fractions, on random terms and
+//! movements.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 #![allow(clippy::wildcard_imports, reason = "terms name most of the crate")]
@@ -119,7 +120,7 @@ fn opened_on() -> Day {
 fn deposit() -> impl Strategy<Value = Deposit> {
     let movements = prop::collection::vec((0_i64..500, amount(), prop::bool::weighted(0.7)), 0..8);
     (terms(), amount(), movements, 1_i64..500).prop_map(|(terms, first, movements, days)| {
-        // Fractions of a model that compounds each day grow long.
+        // With daily compounding, the model's fractions become very large.
         let days = if terms.compounding == Compounding::Daily { days.min(70) } else { days };
         let movement = |(after, amount, is_deposit): (i64, i128, bool)| Movement {
             on: opened_on().plus_days(after.min(days)).unwrap(),
@@ -147,7 +148,8 @@ proptest! {
         prop_assert_eq!(reckoned.iter().map(|entry| entry.interest).sum::<i128>(), earned.total_interest);
     }
 
-    /// However late a movement is booked, all postings add up to the same, and none is made before it is known.
+    /// However late a movement is booked, the postings have the same total, and none is made before the
+    /// movement is known.
     #[test]
     fn backdated_movements_are_corrected(deposit in deposit(), late in prop::collection::vec(0_i64..200, 8)) {
         let mut backdated = deposit;
@@ -162,7 +164,7 @@ proptest! {
         prop_assert!(corrected.postings.is_sorted_by_key(|line| line.on));
     }
 
-    /// With one rate and no compounding each sum of money earns from its own day to the end.
+    /// With a single rate and no compounding, each amount earns from its own value date to the end.
     #[test]
     fn whole_months_count_from_each_movement(mut deposit in deposit()) {
         deposit.terms = DepositTerms { day_count: Counting::Months, ..DepositTerms::simple(rate("3.6")) };
@@ -173,12 +175,12 @@ proptest! {
             let (months, odd_days, _) = fen_terms::day_count::whole_months(movement.on, deposit.through);
             movement.amount * i128::from(months * 30 + odd_days)
         });
-        // 3.6 % of a 360th is a hundredth of a per cent.
+        // One 360th of 3.6 % is 0.01 %.
         let expected = (parts.sum::<i128>() + 5_000) / 10_000;
         prop_assert_eq!(interest(&deposit).unwrap().total_interest, expected);
     }
 
-    /// What is taken out of a term deposit and what stays were one deposit before.
+    /// The withdrawn and remaining parts of a term deposit add up to the original deposit.
     #[test]
     fn parts_of_a_term_deposit_add_up(
         first in 1_000_i128..100_000_000,
@@ -213,7 +215,7 @@ proptest! {
         let combined = calculate(first, matures_on, Some(part));
         let withdrawn = calculate(part, withdrawn_on, None);
         let remaining = calculate(first - part, matures_on, None);
-        // Each posting is rounded for itself.
+        // Each posting is rounded separately.
         let difference = combined.balance - (withdrawn.balance - part + remaining.balance);
         prop_assert!(difference.abs() <= 2 + i128::from(days) / 45, "{combined:?} {withdrawn:?} {remaining:?}");
     }

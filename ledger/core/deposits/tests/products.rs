@@ -1,5 +1,5 @@
-//! Products as banks publish them: what is withdrawn, taxes, overdrafts, posting years, early and introductory rates. Each figure is
-//! worked out beside its test.
+//! Product features as banks publish them: withdrawals, taxes, overdrafts, posting years, early withdrawal
+//! and introductory rates. Each expected amount is derived in a comment in its test.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 #![allow(clippy::wildcard_imports, clippy::enum_glob_use, reason = "terms name most of the crate")]
@@ -22,14 +22,14 @@ fn withdrawing_interest_leaves_the_principal_unchanged() {
         compounding: Compounding::None,
         ..simple("12")
     };
-    // 1,000.00 earn 10.00 a month, and 990.00 of them 9.90.
+    // 1,000.00 earns 10.00 a month, and 990.00 earns 9.90.
     let after_withdrawing = |withdrawal| lines(&calculate(&[("2026-01-01", "1000"), ("2026-02-01", withdrawal)], "2026-03-01", &terms));
     assert_eq!(after_withdrawing("-10"), ["2026-01-31 interest 10.00", "2026-02-28 interest 10.00"]);
     assert_eq!(after_withdrawing("-20"), ["2026-01-31 interest 10.00", "2026-02-28 interest 9.90"]);
-    // On the day on which it is booked it is not there yet.
+    // Interest is not yet available on its booking date.
     let early = calculate(&[("2026-01-01", "1000"), ("2026-01-31", "-10")], "2026-03-01", &terms);
     assert_eq!(lines(&early), ["2026-01-31 interest 10.00", "2026-02-28 interest 9.90"]);
-    // Interest that earns is a part of the deposit.
+    // Compounding interest is part of the deposit.
     let compounds = DepositTerms { compounding: Compounding::WhenPosted, ..terms };
     let earned = calculate(&[("2026-01-01", "1000"), ("2026-02-01", "-20")], "2026-03-01", &compounds);
     assert_eq!(lines(&earned), ["2026-01-31 interest 10.00", "2026-02-28 interest 9.90"]);
@@ -48,8 +48,9 @@ fn withdrawing_term_deposit_interest_is_not_an_early_withdrawal() {
     };
     let movements = [("2026-01-05", "120000"), ("2026-03-06", "-350"), ("2026-04-06", "-20175")];
     let deposit = deposit(&movements, "2026-01-05", "2026-06-01", &terms);
-    // 120,000.00 earn 175.00 a month. Of the 20,175.00 the first 175.00 are interest. 20,000.00 had 87.51 by then (three times 175.00 less
-    // three times 145.83) and get 0.05 % for three months and a day: 2.53 less half a cent.
+    // 120,000.00 earns 175.00 a month. The first 175.00 of the 20,175.00 is interest. The other 20,000.00 had
+    // earned 87.51 by then (three times 175.00 less three times 145.83) and instead gets 0.05 % for three
+    // months and a day: 2.53 less half a cent.
     assert_eq!(
         lines(&interest(&deposit).unwrap()),
         [
@@ -73,7 +74,7 @@ fn posted_interest_earns_nothing_in_an_incomplete_month() {
             day_count: Counting::Days(DayCount::Thirty360),
             ..simple("12")
         };
-        // Half months count what was there on their eve, so the first one of all has nothing.
+        // A half month uses the balance of the preceding day, so the very first one earns nothing.
         let until = |day| lines(&calculate_closed(&[("2026-01-01", "100000")], day, &terms));
         let year = format!("2026-12-31 interest {earned}");
         assert_eq!(until("2027-01-14"), std::slice::from_ref(&year));
@@ -97,7 +98,8 @@ fn each_tax_is_rounded_separately() {
         let terms = DepositTerms { withholding: Some(withholding), further_taxes, ..simple("1") };
         lines(&calculate(&movements, "2027-01-01", &terms))
     };
-    // Japan: 15.315 % of 9.99 are 1.52 to the state, 5 % are 0.49 to the prefecture; 20.315 % at once would be 2.02.
+    // Japan: on 9.99, the national tax of 15.315 % is 1.52 and the prefectural tax of 5 % is 0.49. A single
+    // tax of 20.315 % would be 2.02.
     assert_eq!(postings_with(tax(15_315), vec![tax(5_000)]), ["2027-01-01 interest 9.99", "2027-01-01 tax 2.01"]);
     assert_eq!(postings_with(tax(20_315), Vec::new()), ["2027-01-01 interest 9.99", "2027-01-01 tax 2.02"]);
 }
@@ -111,7 +113,7 @@ fn overdraft_beyond_the_free_part_is_charged_in_full() {
         ..simple("0")
     };
     let january = |overdrawn| total(&[("2026-01-01", overdrawn)], "2026-02-01", &terms);
-    // 500.00 x 12 % x 31 / 365, though 200.00 would be free.
+    // 500.00 x 12 % x 31 / 365, although up to 200.00 would be free.
     assert_eq!(january("-500"), "-5.10");
     assert_eq!(january("-200"), "0.00");
 }
@@ -124,7 +126,8 @@ fn interest_that_covers_an_overdraft_is_consumed() {
         posting: every(PostingEvery::Month),
         ..simple("12")
     };
-    // 50.00 are missing when January's interest is posted, which pays for them. So all of February's 1,000.00 earn.
+    // The account is overdrawn by 50.00 when January's interest is posted, which covers the overdraft. All of
+    // February's 1,000.00 therefore earns interest.
     let movements = [("2026-01-01", "10000"), ("2026-01-31", "-10050"), ("2026-02-01", "1000")];
     let earned = calculate(&movements, "2026-03-01", &terms);
     assert_eq!(lines(&earned), ["2026-01-31 interest 96.67", "2026-02-28 interest 10.00"]);
@@ -134,7 +137,7 @@ fn interest_that_covers_an_overdraft_is_consumed() {
 fn yield_excludes_overdraft_interest() {
     let overdraft = Overdraft { annual_rate: rate("12"), free: Money::ZERO };
     let terms = DepositTerms { overdraft: Some(overdraft), ..simple("3.65") };
-    // 1,000.00 earn 0.10 a day for 181 days, and then 500.00 are missing.
+    // 1,000.00 earns 0.10 a day for 181 days; then the account is overdrawn by 500.00.
     let earned = calculate(&[("2026-01-01", "1000"), ("2026-07-01", "-1500")], "2027-01-01", &terms);
     assert_eq!(lines(&earned), ["2027-01-01 interest 18.10", "2027-01-01 interest -30.25"]);
     assert_eq!(formatted_yield(&earned), "3.65");
@@ -151,7 +154,7 @@ fn daily_weekly_and_march_year_end_posting() {
         postings_with(PostingEvery::Day, None, "2026-01-03"),
         ["2026-01-01 interest 10.00", "2026-01-02 interest 10.00"]
     );
-    // 100,040.00 earn 70.03 in the second week.
+    // 100,040.00 earns 70.03 in the second week.
     assert_eq!(
         postings_with(PostingEvery::Week, None, "2026-01-12"),
         ["2026-01-04 interest 40.00", "2026-01-11 interest 70.03"]
@@ -174,7 +177,7 @@ fn early_withdrawal_pays_the_rate_for_the_time_held() {
         ..simple("3.6")
     };
     let on = |day| lines(&calculate_closed(&[("2026-01-15", "10000")], day, &terms));
-    // 2.4 % for seven months, 1.2 % for three and fifteen days, nothing for two.
+    // 2.4 % for seven months, 1.2 % for three months and fifteen days, and nothing for two months.
     assert_eq!(on("2026-08-15"), ["2026-08-15 interest 140.00"]);
     assert_eq!(on("2026-04-30"), ["2026-04-30 interest 35.00"]);
     assert_eq!(on("2026-03-15"), Vec::<String>::new());
@@ -192,7 +195,7 @@ fn introductory_rate_applies_in_the_first_months() {
         changes: vec![change("2026-02-01", "3.65"), change("2026-03-01", "1.825")],
         ..simple("0")
     };
-    // 0.20 a day for 31 days, 0.10 for the 14 to the end of February, 0.05 for 14 more.
+    // 0.20 a day for 31 days, 0.10 for the 14 days to the end of February, and 0.05 for 14 more.
     assert_eq!(total(&[("2026-01-15", "1000")], "2026-03-15", &terms), "8.30");
 }
 
@@ -209,7 +212,8 @@ fn partial_early_withdrawal_is_calculated_separately() {
     };
     let movements = [("2023-03-10", "10000"), ("2025-09-10", "-4800")];
     let deposit = deposit(&movements, "2023-03-10", "2026-03-10", &terms);
-    // 800.00 of the withdrawal were interest. 4,000.00 had 320.00 and get 1 % for two years and a half, 100.00. The rest earns 240.00.
+    // 800.00 of the withdrawal was interest. The other 4,000.00 had earned 320.00 and instead gets 1 % for
+    // two and a half years, or 100.00. The remainder earns 240.00.
     let breakdown = breakdown(&deposit, false).unwrap().unwrap();
     let formatted: Vec<String> =
         breakdown.iter().map(|breakdown| format!("{} {}", breakdown.on, money(breakdown.interest))).collect();

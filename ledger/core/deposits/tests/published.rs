@@ -1,4 +1,5 @@
-//! What others have published: regulators, banks, school books, calculators. Only their figures are here.
+//! Worked examples published by regulators, banks, textbooks and online calculators. Only their numbers are
+//! reproduced here.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 #![allow(clippy::wildcard_imports, clippy::enum_glob_use, reason = "terms name most of the crate")]
@@ -11,7 +12,7 @@ use fen_terms::{DayCount, RoundingMode};
 
 #[test]
 fn regulation_dd_tiers_on_the_whole_balance() {
-    // 12 CFR 1030, Appendix A, part I, D: daily compounding, a year of 365 days.
+    // 12 CFR 1030, Appendix A, part I, D: daily compounding and a 365-day year.
     let tiers = vec![tier("0", "5.25"), tier("2500", "5.50"), tier("15000", "5.75")];
     let terms = DepositTerms { tiers, compounding: Compounding::Daily, ..simple("0") };
     for (amount, interest, annual_yield) in
@@ -24,7 +25,7 @@ fn regulation_dd_tiers_on_the_whole_balance() {
 
 #[test]
 fn regulation_dd_tiers_by_parts() {
-    // The same, method B: the second tier yields 5.39 to 5.61 %, the third up to 5.87 %.
+    // Same source, method B: the second tier yields 5.39 to 5.61 %, the third up to 5.87 %.
     let tiers = vec![tier("0", "5.25"), tier("2500", "5.50"), tier("15000", "5.75")];
     let terms =
         DepositTerms { tiers, tier_rule: TierRule::ByParts, compounding: Compounding::Daily, ..simple("0") };
@@ -38,16 +39,16 @@ fn regulation_dd_tiers_by_parts() {
 
 #[test]
 fn regulation_dd_certificates_and_steps() {
-    // Appendix A, part I, A: six months of 182 days, 30.37 on 1,000.
+    // Appendix A, part I, A: 1,000 earns 30.37 in six months (182 days).
     let daily = |rate| DepositTerms { compounding: Compounding::Daily, ..simple(rate) };
     let half_year = calculate(&[("2025-01-01", "1000")], "2025-07-02", &daily("6"));
     assert_eq!((money(half_year.total_interest), formatted_yield(&half_year)), ("30.37".into(), "6.18".into()));
-    // Part I, B: two years, 6 % and then 6.5 %. The figure there is cut off at the cent.
+    // Part I, B: two years, at 6 % and then 6.5 %. The published amount is truncated to the cent.
     let rounding = InterestRounding { mode: RoundingMode::Down, ..simple("0").rounding };
     let steps = DepositTerms { changes: vec![change("2026-01-01", "6.5")], rounding, ..daily("6") };
     let two_years = calculate(&[("2025-01-01", "1000")], "2027-01-01", &steps);
     assert_eq!((money(two_years.total_interest), formatted_yield(&two_years)), ("133.13".into(), "6.45".into()));
-    // Part I, E: a certificate of two years that pays its 6 % out each year yields 6 %.
+    // Part I, E: a two-year certificate that pays out its 6 % annually yields 6 %.
     let paid_out = DepositTerms {
         compounding: Compounding::None,
         posting: every(PostingEvery::Year),
@@ -64,7 +65,7 @@ fn regulation_dd_rates_that_change() {
     let steps = DepositTerms { changes: vec![change("2025-04-02", "5.5")], ..daily("5") };
     let half_year = calculate(&[("2025-01-01", "1000")], "2025-07-03", &steps);
     assert_eq!((money(half_year.total_interest), formatted_yield(&half_year)), ("26.68".into(), "5.39".into()));
-    // Part I, C: 7 % for 91 days as an introduction, then 5 %.
+    // Part I, C: an introductory rate of 7 % for 91 days, then 5 %.
     let introductory = DepositTerms { changes: vec![change("2025-04-02", "5")], ..daily("7") };
     let year = calculate(&[("2025-01-01", "1000")], "2026-01-01", &introductory);
     assert_eq!((money(year.total_interest), formatted_yield(&year)), ("56.52".into(), "5.65".into()));
@@ -81,16 +82,17 @@ fn regulation_dd_rates_that_change() {
 
 #[test]
 fn regulation_dd_yield_earned_in_a_statement() {
-    // Part II, A: 1,500 for 15 days and 500 for 15 more, which earn 5.25.
+    // Part II, A: 1,500 for 15 days and 500 for another 15 earn 5.25.
     let earned = calculate(&[("2025-06-01", "1500"), ("2025-06-16", "-1000")], "2025-07-01", &simple("6.3875"));
     assert_eq!((money(earned.total_interest), formatted_yield(&earned)), ("5.25".into(), "6.58".into()));
-    // The average of a quarter, 2,000, earns 21.
+    // An average quarterly balance of 2,000 earns 21.
     let quarter =
         DepositTerms { balance: BalanceRule::Average, day_count: Counting::Months, ..simple("4.2") };
     let movements = [("2025-09-01", "1000"), ("2025-10-01", "1000"), ("2025-11-01", "1000")];
     let earned = calculate(&movements, "2025-12-01", &quarter);
     assert_eq!((money(earned.total_interest), formatted_yield(&earned)), ("21.00".into(), "4.28".into()));
-    // Part II, B: a statement of 30 days of an account that compounds once a year, whether that is said or follows from its postings.
+    // Part II, B: a 30-day statement for an account that compounds annually, either explicitly or through its
+    // posting frequency.
     let compounded = DepositTerms { compounding: Compounding::Yearly, ..simple("5") };
     let posted = DepositTerms { posting: every(PostingEvery::Year), ..simple("5") };
     for terms in [compounded, posted] {
@@ -101,7 +103,7 @@ fn regulation_dd_yield_earned_in_a_statement() {
 
 #[test]
 fn savings_book_with_months_of_thirty_days() {
-    // geldmarie.at, "Zinsberechnung Sparbuch": 1,000 at 2 % from 8 October to the year's end.
+    // geldmarie.at, "Zinsberechnung Sparbuch": 1,000 at 2 % from 8 October to the end of the year.
     let terms = DepositTerms { day_count: Counting::Days(DayCount::Thirty360), ..simple("2") };
     assert_eq!(total(&[("2025-10-08", "1000")], "2025-12-31", &terms), "4.56");
     // serlo.org, "Das Bankjahr": 100 at 3 % for 4 months and 18 days.
@@ -111,7 +113,7 @@ fn savings_book_with_months_of_thirty_days() {
 
 #[test]
 fn lowest_balance_from_the_10th() {
-    // byjus.com, a school book's passbook: January to June at 4 %.
+    // byjus.com, a textbook passbook: January to June at 4 %.
     let terms = DepositTerms {
         balance: BalanceRule::LowestFrom10th,
         day_count: Counting::Months,
@@ -128,14 +130,16 @@ fn lowest_balance_from_the_10th() {
         ("2007-06-04", "1500"),
     ];
     assert_eq!(total(&passbook, "2007-07-01", &terms), "398.33");
-    // banknetindia.com: opened on the 12th, the month earns nothing; opened on the 5th, it earns whole.
+    // banknetindia.com: an account opened on the 12th earns nothing that month; one opened on the 5th earns
+    // for the full month.
     assert_eq!(total(&[("2007-01-12", "1200")], "2007-02-01", &terms), "0.00");
     assert_eq!(total(&[("2007-01-05", "1200")], "2007-02-01", &terms), "4.00");
 }
 
 #[test]
 fn half_months_of_a_french_livret() {
-    // cbanque.com, "Calcul des intérêts d'un livret": 6 %, a deposit, another and a withdrawal; then a whole year.
+    // cbanque.com, "Calcul des intérêts d'un livret": 6 %, with two deposits and a withdrawal, followed by a
+    // full year.
     let terms = DepositTerms {
         balance: BalanceRule::HalfMonths,
         day_count: Counting::Days(DayCount::Thirty360),
@@ -151,7 +155,8 @@ fn half_months_of_a_french_livret() {
 
 #[test]
 fn passbook_of_a_closed_account() {
-    // shaalaa.com, Mrs Kapoor's passbook of 2008, closed on 31 December: to the rupee, that month earning nothing.
+    // shaalaa.com, Mrs Kapoor's passbook of 2008, closed on 31 December: rounded to the rupee, and December
+    // earns nothing.
     let terms = DepositTerms {
         balance: BalanceRule::LowestFrom10th,
         day_count: Counting::Months,
@@ -187,8 +192,9 @@ fn livret_by_half_months_with_withdrawals() {
 
 #[test]
 fn half_months_by_value_date() {
-    // cbanque.com, "Les dates de valeur": what comes counts from the next half month on, what goes no more from the one that it goes
-    // in. So money that only passes through costs half a month of itself.
+    // cbanque.com, "Les dates de valeur": a deposit counts from the next half month, and a withdrawal from
+    // the start of its own. Money that only passes through therefore costs half a month's interest on that
+    // amount.
     let terms = DepositTerms {
         balance: BalanceRule::HalfMonths,
         day_count: Counting::Days(DayCount::Thirty360),
@@ -196,7 +202,7 @@ fn half_months_by_value_date() {
     };
     let pass_through = [("2024-12-31", "1000"), ("2025-01-03", "500"), ("2025-01-10", "-500")];
     assert_eq!(total(&pass_through, "2025-02-01", &terms), "15.00");
-    // Another half month does not mind.
+    // A withdrawal in a later half month has no such cost.
     let pass_through = [("2024-12-31", "1000"), ("2025-01-03", "500"), ("2025-01-20", "-500")];
     assert_eq!(total(&pass_through, "2025-02-01", &terms), "20.00");
 }
@@ -222,7 +228,7 @@ fn regular_savings() {
         let movements: Vec<(&str, &str)> = saved.iter().map(|(on, amount)| (on.as_str(), *amount)).collect();
         money(interest(&deposit(&movements, "2025-01-01", through, terms)).unwrap().balance)
     };
-    // support.microsoft.com, "FV function": 500 and 200 a month at 6 %, then 2,000 a month at 11 %.
+    // support.microsoft.com, "FV function": 500 plus 200 a month at 6 %, then 2,000 a month at 11 %.
     let monthly = |rate| DepositTerms {
         day_count: Counting::Months,
         compounding: Compounding::Monthly,
@@ -231,7 +237,7 @@ fn regular_savings() {
     let saved = core::iter::once(("2025-01-01".to_owned(), "500")).chain(months(0, 10, "200")).collect();
     assert_eq!(balance(&monthly("6"), "2025-11-01", saved), "2581.40");
     assert_eq!(balance(&monthly("11"), "2027-12-01", months(0, 35, "2000").collect()), "82846.25");
-    // tuition.in, "Recurring Deposit Accounts" of the ICSE: 2,000 a month for 3 years at 8 %, simple.
+    // tuition.in, "Recurring Deposit Accounts" of the ICSE: 2,000 a month for 3 years at 8 % simple interest.
     let simple_months = DepositTerms { day_count: Counting::Months, ..simple("8") };
     assert_eq!(balance(&simple_months, "2028-01-01", months(0, 36, "2000").collect()), "80880.00");
 }
@@ -250,7 +256,8 @@ fn effective_daily_rate() {
 
 #[test]
 fn german_savings_book_with_a_free_withdrawal_allowance() {
-    // n-heydorn.de, "Vorschusszinsen": 5,000 taken out, of which 2,000 are free; a quarter of 2 % for 90 days on the rest.
+    // n-heydorn.de, "Vorschusszinsen": 5,000 is withdrawn, of which 2,000 is free; the rest is charged a
+    // quarter of 2 % for 90 days.
     let early = Early {
         way: EarlyWay::LostDays,
         annual_rate: Some(rate("0.5")),
@@ -288,7 +295,7 @@ fn recurring_deposit_compounded_by_quarters() {
 
 #[test]
 fn fixed_deposit_compounded_by_quarters_from_a_31st() {
-    // sscbankgk.in: 100,000 at 9.75 % on 31 May 2013, there rounded to 10,112.
+    // sscbankgk.in: 100,000 at 9.75 % on 31 May 2013; the source rounds the result to 10,112.
     let terms = DepositTerms {
         day_count: Counting::Months,
         compounding: Compounding::Quarterly,
@@ -300,7 +307,7 @@ fn fixed_deposit_compounded_by_quarters_from_a_31st() {
 
 #[test]
 fn interest_paid_quarterly_or_monthly() {
-    // amp.com.au: a term deposit from 1 June, paid on 1 September; a savings account in a month of 30 days.
+    // amp.com.au: a term deposit from 1 June, paid on 1 September; a savings account in a 30-day month.
     let term =
         DepositTerms { posting: every(PostingEvery::Quarter), term: Some(Term::Months(12)), ..simple("2.5") };
     assert_eq!(
@@ -309,7 +316,7 @@ fn interest_paid_quarterly_or_monthly() {
     );
     let savings = DepositTerms { posting: every(PostingEvery::Month), ..simple("3") };
     assert_eq!(total(&[("2015-06-01", "1000")], "2015-07-01", &savings), "2.47");
-    // tagesgeld.info: 10,000 at 2 %, by the year or by the day.
+    // tagesgeld.info: 10,000 at 2 %, compounded yearly or daily.
     assert_eq!(total(&[("2025-01-01", "10000")], "2026-01-01", &simple("2")), "200.00");
     let daily = DepositTerms { compounding: Compounding::Daily, ..simple("2") };
     assert_eq!(total(&[("2025-01-01", "10000")], "2026-01-01", &daily), "202.01");
@@ -317,12 +324,12 @@ fn interest_paid_quarterly_or_monthly() {
 
 #[test]
 fn negative_rate_above_a_free_amount() {
-    // finanzen100.de: 50,000 of which 25,000 earn 0.09 % and the rest costs 0.5 %.
+    // finanzen100.de: 50,000, of which 25,000 earns 0.09 % and the rest is charged 0.5 %.
     let tiers = vec![tier("0", "0.09"), tier("25000", "-0.5")];
     let terms = DepositTerms { tiers, tier_rule: TierRule::ByParts, ..simple("0") };
     let earned = calculate(&[("2021-01-01", "50000")], "2022-01-01", &terms);
     assert_eq!(money(earned.total_interest), "-102.50");
-    // girokonto.io: 200,000 with 100,000 free at 0.5 %.
+    // girokonto.io: 200,000, charged 0.5 % above an allowance of 100,000.
     let tiers = vec![tier("0", "0"), tier("100000", "-0.5")];
     let terms = DepositTerms { tiers, tier_rule: TierRule::ByParts, ..simple("0") };
     assert_eq!(total(&[("2021-01-01", "200000")], "2022-01-01", &terms), "-500.00");
@@ -338,13 +345,13 @@ fn daily_overdraft_interest() {
 
 #[test]
 fn certificates_withdrawn_early() {
-    // calculatorlib.com: 10,000 at 4.5 % with 90 days lost.
+    // calculatorlib.com: 10,000 at 4.5 % with a penalty of 90 days' interest.
     let early = |method| Early { way: method, annual_rate: None, less: AnnualRate::ZERO, days: 0, part: None };
     let forfeit = Early { days: 90, ..early(EarlyWay::LostDays) };
     let terms = DepositTerms { term: Some(Term::Months(12)), early: Some(forfeit), ..simple("4.5") };
     let earned = calculate_closed(&[("2025-01-01", "10000")], "2025-07-01", &terms);
     assert_eq!(lines(&earned), ["2025-07-01 interest 223.15", "2025-07-01 penalty 110.96"]);
-    // support.australianmilitarybank.com.au: 50,000 at 5 % less 2 points, 8 months of 12.
+    // support.australianmilitarybank.com.au: 50,000 at 5 % less 2 points, withdrawn after 8 of 12 months.
     let cut = Early { less: rate("2"), ..early(EarlyWay::RateCut) };
     let terms = DepositTerms {
         term: Some(Term::Months(12)),
@@ -353,7 +360,7 @@ fn certificates_withdrawn_early() {
         ..simple("5")
     };
     assert_eq!(money(calculate_closed(&[("2025-04-15", "50000")], "2025-12-15", &terms).total_interest), "1000.00");
-    // alumniagri.in: two years at 8 %, closed after one, for which 7 % less one point is paid.
+    // alumniagri.in: a two-year deposit at 8 %, closed after one year, which pays 7 % less one point.
     let cut = Early { annual_rate: Some(rate("7")), less: rate("1"), ..early(EarlyWay::RateCut) };
     let terms = DepositTerms { term: Some(Term::Months(24)), early: Some(cut), ..simple("8") };
     assert_eq!(money(calculate_closed(&[("2025-01-01", "10000")], "2026-01-01", &terms).total_interest), "600.00");
@@ -361,7 +368,8 @@ fn certificates_withdrawn_early() {
 
 #[test]
 fn time_deposit_by_days_with_tax() {
-    // phbanking.blogspot.com, "Basic Time Deposit Interest Computation": 100,000 at 3 % for 60 days, of which 20 % are tax: 394.52 are left.
+    // phbanking.blogspot.com, "Basic Time Deposit Interest Computation": 100,000 at 3 % for 60 days leaves
+    // 394.52 after 20 % tax.
     let percent = fen_terms::Percent::parse("20").unwrap();
     let terms = DepositTerms {
         term: Some(Term::MaturesOn(day("2018-03-02"))),
@@ -374,7 +382,8 @@ fn time_deposit_by_days_with_tax() {
 
 #[test]
 fn fixed_deposit_closed_early_at_the_held_rate_less_one_point() {
-    // calculatorlib.com, "FD Premature Withdrawal Penalty Calculator": 100,000 at 7 %; for the year that it lasted 6 % less 1.
+    // calculatorlib.com, "FD Premature Withdrawal Penalty Calculator": 100,000 at 7 %; the one year held pays
+    // 6 % less 1.
     let early =
         Early { way: EarlyWay::RateCut, annual_rate: Some(rate("6")), less: rate("1"), days: 0, part: None };
     let terms = DepositTerms {
@@ -388,7 +397,7 @@ fn fixed_deposit_closed_early_at_the_held_rate_less_one_point() {
 
 #[test]
 fn withholding_tax_rounded_down() {
-    // applifactory.com: 1,000,000 yen at 0.002 % by half-years, 20.315 % tax, all rounded down.
+    // applifactory.com: 1,000,000 yen at 0.002 %, posted half-yearly, with 20.315 % tax, all rounded down.
     let percent = fen_terms::Percent::parse("20.315").unwrap();
     let terms = DepositTerms {
         posting: every(PostingEvery::HalfYear),
@@ -409,8 +418,8 @@ fn withholding_tax_rounded_down() {
 
 #[test]
 fn demand_deposit_settled_on_the_20th() {
-    // The rule of the People's Bank of China of 2005: settled on the 20th of a quarter's last month at that day's rate,
-    // posted on the 21st; an account that is closed in between gets the rate of its last day.
+    // The 2005 rule of the People's Bank of China: interest is settled on the 20th of a quarter's last month
+    // at that day's rate and posted on the 21st. An account closed in between gets the rate of its last day.
     let terms = DepositTerms {
         day_count: Counting::Days(DayCount::Actual360),
         posting: Posting { every: PostingEvery::Quarter, last_day: Some(20), booked: Some(Booked::NextDay) },
@@ -419,6 +428,6 @@ fn demand_deposit_settled_on_the_20th() {
         ..simple("0.81")
     };
     let earned = calculate(&[("2007-09-21", "100000")], "2008-02-01", &terms);
-    // 91 days at 0.81 %, then 42 days at 0.72 % with the interest.
+    // 91 days at 0.81 %, then 42 days at 0.72 % on the balance including interest.
     assert_eq!(lines(&earned), ["2007-12-21 interest 204.75", "2008-02-01 interest 84.17"]);
 }

@@ -1,4 +1,4 @@
-//! What cannot be reckoned is refused by a status that names its field, never by a panic.
+//! Invalid deposits are rejected with a status that names the field, never with a panic.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 #![allow(clippy::wildcard_imports, clippy::enum_glob_use, reason = "terms name most of the crate")]

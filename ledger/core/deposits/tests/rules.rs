@@ -1,4 +1,4 @@
-//! The manual's sentences, one by one, where no published case says them.
+//! Tests the manual's rules that no published example covers, one at a time.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 #![allow(clippy::wildcard_imports, clippy::enum_glob_use, reason = "terms name most of the crate")]
@@ -30,7 +30,7 @@ fn partial_early_withdrawal_leaves_the_rest_unchanged() {
     let earned = interest(&deposit).unwrap();
     assert_eq!(lines(&earned), ["2025-07-15 interest 7.20", "2026-01-15 interest 180.00"]);
     assert_eq!(money(earned.balance), "6187.20");
-    // The same, told as a movement; and told twice.
+    // The same withdrawal specified both ways, and then only as a movement.
     deposit.movements.push(Movement { on: day("2025-07-15"), amount: -400_000, booked_on: None });
     assert_eq!(interest(&deposit).unwrap(), earned);
     deposit.closed_on = None;
@@ -60,7 +60,7 @@ fn balance_earns_after_maturity() {
     let after = |on| Some(AfterMaturity { annual_rate: rate("0.36"), on });
     let terms = DepositTerms { after_maturity: after(MaturedOn::Deposit), ..certificate(12, "3") };
     let postings = |terms: &DepositTerms| lines(&calculate(&[("2025-01-15", "10000")], "2026-03-20", terms));
-    // The 64 days of the calendar, as on a current account: by whole months they would be 65.
+    // 64 calendar days, as on a current account; counting by whole months would give 65.
     assert_eq!(postings(&terms), ["2026-01-15 interest 300.00", "2026-03-20 interest 6.40"]);
     let terms = DepositTerms { after_maturity: after(MaturedOn::DepositAndInterest), ..terms };
     assert_eq!(postings(&terms)[1], "2026-03-20 interest 6.59");
@@ -95,7 +95,8 @@ fn backdated_movement_is_rebooked_or_corrected() {
     );
 }
 
-/// 10,000.00 at 12 % by months of 30 days; 300.00 went on 10 February, 100.00 of them January's interest, and were taken back on the 20th.
+/// 10,000.00 at 12 % with 30-day months. 300.00, including 100.00 of January's interest, is withdrawn on 10
+/// February and reversed on the 20th.
 #[test]
 fn reversal_restores_withdrawn_interest() {
     let terms = DepositTerms {
@@ -113,7 +114,7 @@ fn reversal_restores_withdrawn_interest() {
         assert_eq!(breakdown.iter().map(|breakdown| breakdown.interest).sum::<i128>(), earned.total_interest);
         lines(&earned)
     };
-    // For ten days 9,800.00 earned, and 10,000.00 on all others: 99.33.
+    // 9,800.00 earns for ten days and 10,000.00 on all others: 99.33.
     assert_eq!(
         earned(&deposit, reversal),
         [
@@ -123,9 +124,10 @@ fn reversal_restores_withdrawn_interest() {
             "2026-04-30 interest 100.00"
         ]
     );
-    // As money like any other it would earn itself, the interest that had gone with it, too.
+    // As an ordinary deposit, the entire amount would earn, including the interest that was withdrawn with
+    // it.
     assert_eq!(lines(&interest(&deposit).unwrap())[2], "2026-03-31 interest 101.00");
-    // Of 249.33 that go on 16 March, 199.33 are the interest of two months.
+    // Of the 249.33 withdrawn on 16 March, 199.33 is two months' interest.
     deposit.movements.push(Movement { on: day("2026-03-16"), amount: -24_933, booked_on: None });
     assert_eq!(earned(&deposit, reversal)[2..], ["2026-03-31 interest 99.75", "2026-04-30 interest 99.50"]);
     reversal.back_on = reversal.paid_on;
@@ -133,8 +135,8 @@ fn reversal_restores_withdrawn_interest() {
     assert_eq!(earned(&deposit, reversal)[1], "2026-02-28 interest 100.00", "with the payment's value date");
 }
 
-/// 10,000.00 at 12 % by months of 30 days: January's 100.00 are booked on 1 February, and all 10,100.00 go on that day. On an account
-/// with nothing on it no day costs anything, and what comes later earns as it is.
+/// 10,000.00 at 12 % with 30-day months. January's 100.00 is booked on 1 February, and all 10,100.00 is
+/// withdrawn that day. The empty account incurs no interest, and later deposits earn in full.
 #[test]
 fn withdrawing_interest_on_its_booking_day_causes_no_overdraft() {
     let overdraft = Overdraft { annual_rate: rate("12"), free: Money::ZERO };

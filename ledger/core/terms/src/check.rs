@@ -1,4 +1,4 @@
-//! Whether a loan's terms can be kept.
+//! Validation of loan terms.
 
 use crate::money::Money;
 use crate::periods::{Span, spans};
@@ -6,10 +6,10 @@ use crate::rate::RateBasis;
 use crate::terms::{DRAWS_MAX, FEES_MAX, Grace, Terms, TermsStatus};
 
 impl Terms {
-    /// The periods of the loan, where the terms can be kept.
+    /// Validates the terms and returns the loan's periods.
     ///
     /// # Errors
-    /// The first status that says why they cannot.
+    /// Returns the status of the first rule that the terms violate.
     pub fn check(&self) -> Result<Vec<Span>, TermsStatus> {
         if self.principal.is_zero() {
             return Err(TermsStatus::PrincipalMustNotBeZero);
@@ -35,7 +35,7 @@ impl Terms {
         Ok(spans)
     }
 
-    /// Whether the units of rounding can be kept.
+    /// Validates the rounding units.
     pub(crate) fn check_rounding(&self) -> Result<(), TermsStatus> {
         if self.rounding.to.is_zero() {
             return Err(TermsStatus::RoundingUnitMustNotBeZero);

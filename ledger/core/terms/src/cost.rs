@@ -1,47 +1,52 @@
-//! What a loan costs a year: the internal rate of return of all that is paid out and paid back, as lenders must state it.
+//! The annual cost of a loan: the internal rate of return of all disbursements and repayments, which lenders
+//! must disclose.
 //!
-//! The rate X solves `sum of payment x (1 + X)^(-days / 365) = 0`, with actual days from the first payment on and
-//! compound interest: what a spreadsheet's `XIRR` gives, and the European Union's annual percentage rate but for its equal months.
+//! The rate X solves `sum of payment x (1 + X)^(-days / 365) = 0`, with actual days from the first payment
+//! and compound interest. This equals a spreadsheet's `XIRR`, and the European Union's annual percentage rate
+//! except that the latter uses equal months.
 //!
-//! **How.** The worth today of a unit due tomorrow is found by halving an interval of integers with 62 binary places, so
-//! the answer is the same on every machine; it is off by less than a billionth of a per cent before it is rounded.
-//! **Deliberately absent.** Floats, and a rate for who pays back less than he got.
+//! **Method.** The daily discount factor is found by bisection on fixed-point integers with 62 fractional
+//! bits, so the result is the same on every machine. Its error before rounding is less than a billionth of a
+//! per cent. **Not supported, by design.** Floats, and a rate for a borrower who repays less than they
+//! received.
 
 use crate::day::Day;
 use core::fmt;
 
-/// One, with [`PLACES`] binary places.
+/// The value 1 in fixed point, with [`FRACTION_BITS`] fractional bits.
 const ONE: u128 = 1 << FRACTION_BITS;
 const FRACTION_BITS: u32 = 62;
 
-/// Payments are scaled so that all together stay below two to this.
+/// Payments are scaled so that their absolute sum fits in this many bits.
 const SCALE_BITS: u32 = 60;
 
-/// The least worth looked for of a unit due tomorrow: about a million times the principal a year.
+/// The lower bound of the daily discount factor. It corresponds to an annual cost of about a million times
+/// the principal.
 const DISCOUNT_FACTOR_MIN: u128 = ONE / 10_000 * 9_627;
 
-/// The interval within which the worth is known.
+/// The interval width at which the bisection stops.
 const PRECISION: u128 = 1 << 10;
 
 const DAYS_PER_YEAR: u32 = 365;
 
-/// A yearly cost in hundredths of a per cent, rounded half up: 12.68 % is 1268.
+/// An annual cost in hundredths of a per cent, rounded half up: 12.68 % is 1268.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct AnnualCost(u64);
 
 impl AnnualCost {
-    /// So many hundredths of a per cent a year.
+    /// Creates an annual cost from hundredths of a per cent.
     pub const fn new(hundredths: u64) -> Self {
         Self(hundredths)
     }
 
-    /// The hundredths of a per cent.
+    /// Returns the cost in hundredths of a per cent.
     pub const fn hundredths(self) -> u64 {
         self.0
     }
 
-    /// The cost of a loan whose borrower got what is negative and pays what is positive, in minor units, each on its day,
-    /// in any order. `None` where nothing was lent, where less is paid back than was lent, or above a million times the principal a year.
+    /// Calculates the annual cost from dated cash flows in minor units, in any order: negative for amounts
+    /// that the borrower receives, positive for payments. Returns `None` if nothing was lent, if less is
+    /// repaid than was lent, or if the cost exceeds a million times the principal a year.
     pub fn of(payments: &[(Day, i128)]) -> Option<Self> {
         let mut payments = payments.to_vec();
         payments.retain(|(_, amount)| *amount != 0);
@@ -67,7 +72,7 @@ impl AnnualCost {
                 low = middle;
             }
         }
-        // A unit due in a year is worth `year`: the same unit grows to one over that.
+        // `annual_discount` is the annual discount factor, and its reciprocal is the annual growth factor.
         let annual_discount = power(high, DAYS_PER_YEAR);
         let growth = (ONE * ONE / annual_discount).saturating_sub(ONE);
         u64::try_from((growth * 10_000 + ONE / 2) / ONE).ok().map(Self)
@@ -75,19 +80,19 @@ impl AnnualCost {
 }
 
 impl fmt::Display for AnnualCost {
-    /// Per cent with two decimals.
+    /// Formats the cost as a percentage with two decimals.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{:02}", self.0 / 100, self.0 % 100)
     }
 }
 
-/// An amount in as fine a unit as all amounts together leave room for.
+/// Scales an amount to the finest unit in which the sum of all amounts still fits.
 fn scaled(amount: i128, turnover: u128) -> i128 {
     let bits = u128::BITS - turnover.leading_zeros();
     if bits > SCALE_BITS { amount >> (bits - SCALE_BITS) } else { amount << (SCALE_BITS - bits) }
 }
 
-/// What all payments are worth on the first day, if a unit due a day later is worth so much.
+/// Returns the net present value of the payments on the first day, given the daily discount factor.
 fn present_value(payments: &[(Day, i128)], daily_discount: u128) -> i128 {
     let mut sum = 0_i128;
     let mut later: Option<Day> = None;
@@ -102,7 +107,7 @@ fn present_value(payments: &[(Day, i128)], daily_discount: u128) -> i128 {
     sum
 }
 
-/// A figure of at most one, multiplied with itself so many times.
+/// Raises a fixed-point value of at most one to an integer power.
 fn power(mut base: u128, mut exponent: u32) -> u128 {
     let mut result = ONE;
     while exponent > 0 {
@@ -138,7 +143,8 @@ mod tests {
         assert_eq!(cost(&[("2026-01-01", -100_000), ("2028-01-01", 125_440)]).unwrap(), "12.00");
         // 1.2 to the power of 365 / 547.
         assert_eq!(cost(&[("2026-01-01", -100_000), ("2027-07-02", 120_000)]).unwrap(), "12.94");
-        // A fee kept back on the day is cost too, and the order of telling is none.
+        // A fee withheld on the disbursement date counts as cost, and the order of the payments does not
+        // matter.
         assert_eq!(
             cost(&[("2027-01-01", 100_000), ("2026-01-01", -100_000), ("2026-01-01", 2_000)]).unwrap(),
             "2.04"
@@ -150,7 +156,7 @@ mod tests {
     }
 
     proptest! {
-        /// Payments at whole years make a polynomial, which rationals can tell the sign of.
+        /// Payments at whole years form a polynomial, whose sign can be evaluated exactly with rationals.
         #[test]
         fn rate_is_accurate_to_half_a_basis_point(
             lent in 1_000_i128..1_000_000_000_000,

@@ -1,31 +1,32 @@
-//! Currencies: the active codes of ISO 4217 as of [`Currency::LISTED_ON`], with their numbers and decimals, and those that were
-//! replaced since Fen first listed them: accounts keep them, and nobody opens new ones.
+//! The active ISO 4217 currencies as of [`Currency::LISTED_ON`], with their numbers and decimals, plus those
+//! replaced since Fen first listed them. Existing accounts keep a replaced currency, but no new accounts are
+//! opened in it.
 
 use core::fmt;
 
-/// A currency of ISO 4217.
+/// An ISO 4217 currency.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Currency {
     index: u8,
 }
 
 impl Currency {
-    /// The day of the list of ISO 4217 that is known here.
+    /// The publication date of the ISO 4217 list used here.
     pub const LISTED_ON: &str = "2026-01-01";
 
-    /// What took the place of a currency that is no legal tender any more: the euro that of the lev.
+    /// Returns the successor of a currency that is no longer legal tender, such as the euro for the lev.
     pub fn replaced_by(self) -> Option<Currency> {
         let (_, new) = REPLACED.iter().find(|(old, _)| *old == self.code())?;
         Self::from_code(new)
     }
 
-    /// The currency of a three-letter code such as `CNY`, or `None` where there is none.
+    /// Returns the currency with a three-letter code such as `CNY`, or `None` if it is unknown.
     pub fn from_code(code: &str) -> Option<Currency> {
         let position = TABLE.binary_search_by(|row| row.0.cmp(code)).ok()?;
         Some(Currency { index: u8::try_from(position).ok()? })
     }
 
-    /// The currency of a number such as 156, or `None` where there is none.
+    /// Returns the currency with a number such as 156, or `None` if it is unknown.
     pub fn from_number(number: u32) -> Option<Currency> {
         let position = TABLE.iter().position(|row| u32::from(row.1) == number)?;
         Some(Currency { index: u8::try_from(position).ok()? })
@@ -35,15 +36,15 @@ impl Currency {
         TABLE[usize::from(self.index)]
     }
 
-    /// The three-letter code.
+    /// Returns the three-letter code.
     pub fn code(self) -> &'static str {
         self.row().0
     }
-    /// The number; the ledger of the accounts that hold it.
+    /// Returns the numeric code, which is also the ledger of the accounts in this currency.
     pub fn number(self) -> u32 {
         u32::from(self.row().1)
     }
-    /// How many decimals its minor unit has: two for yuan and fen, none for yen.
+    /// Returns the number of decimals of the minor unit: two for the yuan (fen), none for the yen.
     pub fn decimals(self) -> u8 {
         self.row().2
     }
@@ -61,7 +62,7 @@ impl fmt::Debug for Currency {
     }
 }
 
-/// Currencies that were replaced, and by which.
+/// Replaced currencies and their successors.
 const REPLACED: &[(&str, &str)] = &[("BGN", "EUR")];
 
 /// Code, number, decimals; sorted by code.

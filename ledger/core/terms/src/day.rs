@@ -1,12 +1,12 @@
-//! Calendar days as numbers, and the periods between due days.
+//! Calendar days as numbers, and the periods between due dates.
 //!
-//! A [`Day`] is the count of days since 1970-01-01 in the proleptic Gregorian calendar, kept within
-//! [`Day::MIN`] and [`Day::MAX`], so that no sum of days can overflow. There is no clock here and no time zone: the
-//! bank's day is given, never asked for.
+//! A [`Day`] is the number of days since 1970-01-01 in the proleptic Gregorian calendar, limited to the range
+//! from [`Day::MIN`] to [`Day::MAX`] so that no sum of days can overflow. There is no clock and no time zone
+//! here: the caller always supplies the business date.
 
 use core::fmt;
 
-/// A calendar day from 1900-01-01 to 2200-12-31, held as days since 1970-01-01.
+/// A calendar day from 1900-01-01 to 2200-12-31, stored as days since 1970-01-01.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Day(i32);
 
@@ -24,7 +24,7 @@ pub enum Weekday {
 }
 
 named! {
-    /// What a period counts in.
+    /// The unit of a period.
     PeriodUnit {
         /// Days.
         Day = 1, "day";
@@ -35,12 +35,12 @@ named! {
     }
 }
 
-/// The distance between due days: `every` units. `{Month, 3}` is a quarter, `{Week, 2}` a fortnight.
+/// The interval between due dates: `every` units. `{Month, 3}` is a quarter and `{Week, 2}` a fortnight.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Period {
-    /// What is counted.
+    /// The unit.
     pub unit: PeriodUnit,
-    /// How many of it, at least one.
+    /// Number of units, at least one.
     pub every: u16,
 }
 
@@ -53,7 +53,7 @@ impl Day {
     /// 2200-12-31.
     pub const MAX: Day = Day(84_370);
 
-    /// The day of a day number, or `None` outside [`Self::MIN`]..=[`Self::MAX`].
+    /// Converts a day number to a day, or returns `None` outside [`Self::MIN`]..=[`Self::MAX`].
     pub const fn from_number(days_since_1970: i32) -> Option<Day> {
         if days_since_1970 < Self::MIN.0 || days_since_1970 > Self::MAX.0 {
             return None;
@@ -61,12 +61,12 @@ impl Day {
         Some(Day(days_since_1970))
     }
 
-    /// Days since 1970-01-01.
+    /// Returns the number of days since 1970-01-01.
     pub const fn number(self) -> i32 {
         self.0
     }
 
-    /// The day of a calendar date, or `None` where there is no such date or it is out of range.
+    /// Converts a calendar date to a day, or returns `None` if the date does not exist or is out of range.
     pub fn from_ymd(year: i32, month: u32, day: u32) -> Option<Day> {
         if !(1900..=2200).contains(&year) || !(1..=12).contains(&month) {
             return None;
@@ -77,7 +77,7 @@ impl Day {
         Self::from_civil(year, month, day)
     }
 
-    /// Counts the days of whole 400-year eras, then those within the era, with the year beginning on 1 March so
+    /// Counts the days of complete 400-year eras, then those within the era. The year starts on 1 March, so
     /// that the leap day comes last.
     fn from_civil(year: i32, month: u32, day: u32) -> Option<Day> {
         let shifted_year = i64::from(year) - i64::from(month <= 2);
@@ -90,7 +90,7 @@ impl Day {
         Self::from_number(i32::try_from(number).ok()?)
     }
 
-    /// Year, month (1-12) and day of the month (1-31).
+    /// Returns the year, month (1-12) and day of the month (1-31).
     pub fn ymd(self) -> (i32, u32, u32) {
         let number = i64::from(self.0) + DAYS_FROM_ERA_TO_1970;
         let era = number.div_euclid(DAYS_PER_ERA);
@@ -105,7 +105,7 @@ impl Day {
         (narrow(year), narrow(month).unsigned_abs(), narrow(day).unsigned_abs())
     }
 
-    /// The day of the week.
+    /// Returns the day of the week.
     pub const fn weekday(self) -> Weekday {
         // 1970-01-01 was a Thursday.
         match (self.0 + 3).rem_euclid(7) {
@@ -119,20 +119,21 @@ impl Day {
         }
     }
 
-    /// Days from `self` to `later`; negative where `later` is earlier.
+    /// Returns the number of days from `self` to `later`, which is negative if `later` is earlier.
     pub const fn days_until(self, later: Day) -> i32 {
         later.0 - self.0
     }
 
-    /// The day `days` later (earlier where negative), or `None` out of range.
+    /// Adds `days`, which may be negative. Returns `None` if the result is out of range.
     pub fn plus_days(self, days: i64) -> Option<Day> {
         let number = i64::from(self.0).checked_add(days)?;
         Self::from_number(i32::try_from(number).ok()?)
     }
 
-    /// The same day of the month `months` later, or the last day of that month where it is shorter.
+    /// Returns the same day of the month `months` later, or the last day of that month if it is shorter.
     ///
-    /// Always reckon from the anchor: 31 January + 2 months is 31 March, but 31 January + 1 + 1 months is the 28th.
+    /// Always calculate from the anchor: 31 January + 2 months is 31 March, but 31 January + 1 + 1 months is
+    /// the 28th.
     pub fn plus_months(self, months: i32) -> Option<Day> {
         let (year, month, day) = self.ymd();
         let index = i64::from(year) * 12 + i64::from(month) - 1 + i64::from(months);
@@ -144,7 +145,8 @@ impl Day {
         Self::from_civil(later_year, later_month, day.min(days_in_month(later_year, later_month)))
     }
 
-    /// The day `count` periods later, reckoned from `self` as the anchor and clamped to the month's end.
+    /// Returns the day `count` periods later, calculated from `self` as the anchor and clamped to the end of
+    /// the month.
     pub fn plus_periods(self, period: Period, count: u32) -> Option<Day> {
         let units = i64::from(period.every) * i64::from(count);
         match period.unit {
@@ -154,19 +156,20 @@ impl Day {
         }
     }
 
-    /// The first day of this day's year, or of the next where `years` is 1; `None` out of range.
+    /// Returns the first day of this day's year, or of the next year if `years` is 1. Returns `None` if it is
+    /// out of range.
     pub fn first_of_year(self, years: i32) -> Option<Day> {
         let (year, _, _) = self.ymd();
         Self::from_ymd(year.checked_add(years)?, 1, 1)
     }
 
-    /// Whether this is the last day of its month.
+    /// Returns whether this is the last day of its month.
     pub fn is_month_end(self) -> bool {
         let (year, month, day) = self.ymd();
         day == days_in_month(year, month)
     }
 
-    /// Reads `YYYY-MM-DD`.
+    /// Parses `YYYY-MM-DD`.
     pub fn parse(text: &str) -> Option<Day> {
         let bytes = text.as_bytes();
         if bytes.len() != 10 || bytes[4] != b'-' || bytes[7] != b'-' {
@@ -181,21 +184,21 @@ impl Day {
     }
 }
 
-/// The due days of an anchor and a period, one after the other: the same as [`Day::plus_periods`] with 1, 2, 3 and so
-/// on, with the anchor's date looked up once. It ends where days end.
+/// An iterator over the due dates of an anchor and a period. Equivalent to [`Day::plus_periods`] with 1, 2, 3
+/// and so on, but converts the anchor to a date only once. It ends at the end of the supported range.
 #[derive(Clone, Debug)]
 pub struct DueDays {
     anchor: Day,
     period: Period,
-    /// Periods so far.
+    /// Number of periods yielded so far.
     count: u32,
-    /// The month of the next due day, in months since the year 0, and the anchor's day of the month.
+    /// The month of the next due date, in months since the year 0, and the anchor's day of the month.
     month: i32,
     day: u32,
 }
 
 impl DueDays {
-    /// The due days after `anchor`.
+    /// Returns the due dates after `anchor`.
     pub fn after(anchor: Day, period: Period) -> DueDays {
         let (year, month, day) = anchor.ymd();
         let month = year * 12 + narrow(i64::from(month)) - 1;
@@ -223,17 +226,17 @@ impl Iterator for DueDays {
     }
 }
 
-/// Narrows a figure of the calendar, which is far within an `i32` by the range of [`Day`].
+/// Narrows a calendar value, which the range of [`Day`] keeps well within an `i32`.
 fn narrow(value: i64) -> i32 {
     i32::try_from(value).unwrap_or(i32::MAX)
 }
 
-/// Whether a year has 366 days.
+/// Returns whether a year has 366 days.
 pub const fn is_leap_year(year: i32) -> bool {
     year % 4 == 0 && (year % 100 != 0 || year % 400 == 0)
 }
 
-/// The days of a month (1-12) of a year.
+/// Returns the number of days in a month (1-12) of a year.
 pub const fn days_in_month(year: i32, month: u32) -> u32 {
     match month {
         2 => {

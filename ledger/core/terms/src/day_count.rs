@@ -1,38 +1,40 @@
-//! Day counts: how much of a year lies between two days.
+//! Day count conventions: the fraction of a year between two dates.
 //!
-//! | name    | counts                                     | over                                  |
+//! | name    | numerator                                  | denominator                           |
 //! |---------|--------------------------------------------|---------------------------------------|
 //! | act/365 | actual days                                | 365 (ISDA "Actual/365 (Fixed)")       |
 //! | act/360 | actual days                                | 360 (ISDA "Actual/360", money market) |
 //! | act/364 | actual days                                | 364 (52 whole weeks)                  |
 //! | act/act | actual days of each calendar year          | 365 or 366 (ISDA "Actual/Actual")     |
-//! | 30/360  | 30 a whole month, its share of an odd one  | 360                                   |
-//! | 30/365  | 30 a whole month, its share of an odd one  | 365                                   |
-//! | 30a/360 | 30 a whole month, an odd one as bonds do   | 360 (ISDA "30/360", "Bond Basis")     |
-//! | 30e/360 | 30 a whole month, an odd one as Eurobonds  | 360 (ISDA "30E/360", "Eurobond Basis")|
+//! | 30/360  | 30 per full month, pro rata if partial     | 360                                   |
+//! | 30/365  | 30 per full month, pro rata if partial     | 365                                   |
+//! | 30a/360 | 30 per full month, bond rule if partial    | 360 (ISDA "30/360", "Bond Basis")     |
+//! | 30e/360 | 30 per full month, Eurobond rule if partial | 360 (ISDA "30E/360", "Eurobond Basis")|
 //!
 //! Act/act splits a period at 1 January: the days before it belong to the old year, 1 January and after to the new.
 //!
-//! 30/x is the lenders' convention, not the bond market's: a month from any day to the same day of the next month
-//! (or the month's end, where it is shorter) counts 30, and what is left over counts 30 x its days / the days of the
-//! month it lies in. So the parts of a period always add up to the period, 31 January to 28 February is a whole month,
-//! and 1 January to 8 January is 30 x 7/31 days. Periods of days and weeks count actual days.
+//! 30/x is the lenders' convention, not the bond market's. A month from any day to the same day of the next
+//! month (or to the end of a shorter month) counts as 30 days, and a remainder counts as 30 x its days / the
+//! days of the month it falls in. The parts of a period therefore always add up to the period, 31 January to
+//! 28 February is a full month, and 1 January to 8 January is 30 x 7/31 days. Periods of days and weeks count
+//! actual days.
 //!
-//! The bond market's conventions count a broken period, one that is no whole number of months, by the calendar's figures:
-//! 360 x years + 30 x months + days between the two dates, a 31st taken for the 30th; so 1 January to 8 January is 7 days.
-//! They differ where a period ends on a 31st and did not begin on a 30th or 31st: there 30a/360 counts the 31st, and 30e/360
-//! does not. Whole periods count 30 a month in all of them, and a part of a period bears its share of it by actual days.
+//! The bond market conventions count a broken period (one that is not a whole number of months) from the date
+//! components: 360 x years + 30 x months + days between the two dates, treating a 31st as the 30th. So 1
+//! January to 8 January is 7 days. The two differ when a period ends on a 31st and does not start on a 30th
+//! or 31st: 30a/360 then counts the 31st and 30e/360 does not. In all conventions, regular periods count 30
+//! days per month, and a part of a period accrues its share by actual days.
 
 use crate::day::{Day, is_leap_year};
 
 named! {
-    /// How days become a fraction of a year.
+    /// A day count convention, which converts days to a fraction of a year.
     DayCount {
         /// Actual days over 365.
         Actual365 = 1, "act/365";
         /// Actual days over 360.
         Actual360 = 2, "act/360";
-        /// Actual days over the days of the calendar year they lie in.
+        /// Actual days over the days of the calendar year in which they fall.
         ActualActual = 3, "act/act";
         /// Actual days over 364.
         Actual364 = 4, "act/364";
@@ -47,17 +49,17 @@ named! {
     }
 }
 
-/// An exact, small fraction: of days, or of a year. The denominator is never zero.
+/// A small exact fraction of days or of a year. The denominator is never zero.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Share {
-    /// What is counted.
+    /// The numerator.
     pub numerator: u64,
-    /// What it is counted over.
+    /// The denominator.
     pub denominator: u64,
 }
 
 impl DayCount {
-    /// The days of a year of this count; 365 for act/act where no particular year is meant.
+    /// Returns the days per year under this convention; 365 for act/act when no particular year is meant.
     pub const fn year_days(self) -> u64 {
         match self {
             DayCount::Actual365 | DayCount::ActualActual | DayCount::Thirty365 => 365,
@@ -66,7 +68,7 @@ impl DayCount {
         }
     }
 
-    /// Whether months count 30 days.
+    /// Returns whether months count as 30 days.
     pub const fn counts_months(self) -> bool {
         match self {
             DayCount::Thirty360 | DayCount::Thirty365 | DayCount::BondBasis | DayCount::EurobondBasis => true,
@@ -74,8 +76,8 @@ impl DayCount {
         }
     }
 
-    /// The fraction of a year from one day to a later one, where neither is part of a schedule; nothing where `to`
-    /// is not later.
+    /// Returns the year fraction between two dates that are not part of a schedule; zero if `to` is not after
+    /// `from`.
     pub fn year_fraction(self, from: Day, to: Day) -> Share {
         match self {
             DayCount::ActualActual => by_calendar_year(from, to),
@@ -89,8 +91,8 @@ impl DayCount {
         }
     }
 
-    /// The days of a stretch where months count 30. `lenders` is what they are by the lenders' convention, over one where
-    /// the stretch is a whole number of months.
+    /// Returns the days of an interval when months count as 30 days. `lenders` is the result under the
+    /// lenders' convention, whose denominator is one if the interval is a whole number of months.
     pub(crate) fn days_of_months(self, from: Day, to: Day, lenders: Share) -> Share {
         let counts_last_31st = match self {
             DayCount::BondBasis => true,
@@ -110,7 +112,7 @@ impl DayCount {
         }
     }
 
-    /// The choice of a name that is in common use, whatever its case: `bond basis`, `Actual/365 (Fixed)`, `30E/360`.
+    /// Parses a commonly used name, ignoring case: `bond basis`, `Actual/365 (Fixed)`, `30E/360`.
     pub fn from_common_name(name: &str) -> Option<Self> {
         let is_significant = |character: &char| character.is_ascii_alphanumeric() || *character == '/';
         let name: String =
@@ -126,17 +128,17 @@ impl DayCount {
     }
 }
 
-/// Actual days from one day to a later one; none where `to` is not later.
+/// Returns the actual days between two dates; zero if `to` is not after `from`.
 pub(crate) fn actual_days(from: Day, to: Day) -> u64 {
     u64::try_from(from.days_until(to)).unwrap_or(0)
 }
 
-/// Days of each calendar year over the days of that year, brought to one denominator.
+/// Sums the days in each calendar year over that year's length, using a common denominator.
 pub(crate) fn by_calendar_year(from: Day, to: Day) -> Share {
     let (mut common_days, mut leap_days) = (0, 0);
     let mut start = from;
     while start < to {
-        // Beyond the last year there is no next 1 January, and none is needed.
+        // The last supported year has no following 1 January, and none is needed.
         let end = start.first_of_year(1).map_or(to, |new_year| new_year.min(to));
         if is_leap_year(start.ymd().0) {
             leap_days += actual_days(start, end);
@@ -152,8 +154,8 @@ pub(crate) fn by_calendar_year(from: Day, to: Day) -> Share {
     }
 }
 
-/// How many whole months lie between two days, clamped to month ends, and the days left over with the days of the
-/// month they lie in.
+/// Returns the number of full months between two dates (clamped to month ends), the remaining days, and the
+/// length of the month in which those fall.
 pub fn whole_months(from: Day, to: Day) -> (u64, u64, u64) {
     let (from_year, from_month, _) = from.ymd();
     let (to_year, to_month, _) = to.ymd();
@@ -169,8 +171,8 @@ pub fn whole_months(from: Day, to: Day) -> (u64, u64, u64) {
     (u64::try_from(months).unwrap_or(0), remaining_days, month_days.max(1))
 }
 
-/// Days between two dates by their figures, a 31st taken for the 30th; where that is said, a last day that is a 31st counts
-/// unless the first one is a 30th or a 31st.
+/// Returns the days between two dates from their components, treating a 31st as the 30th. With
+/// `counts_last_31st`, an end date on a 31st counts unless the start date is a 30th or 31st.
 fn bond_days(from: Day, to: Day, counts_last_31st: bool) -> u64 {
     let ((from_year, from_month, from_day), (to_year, to_month, to_day)) = (from.ymd(), to.ymd());
     let from_day = from_day.min(30);
@@ -181,7 +183,7 @@ fn bond_days(from: Day, to: Day, counts_last_31st: bool) -> u64 {
     u64::try_from(days).unwrap_or(0)
 }
 
-/// Days from one day to a later one, 30 a whole month, and 30 x the share of an odd one.
+/// Returns the days between two dates, counting 30 per full month and 30 x the share of a partial month.
 pub(crate) fn thirty_day_months(from: Day, to: Day) -> Share {
     let (months, remaining_days, month_days) = whole_months(from, to);
     if remaining_days == 0 {
@@ -236,7 +238,7 @@ mod tests {
     #[test]
     fn broken_period_follows_bond_conventions() {
         use DayCount::{BondBasis, EurobondBasis};
-        // ISDA's examples of 30/360 and 30E/360, but for those that are whole months.
+        // ISDA's examples of 30/360 and 30E/360, except those that are whole months.
         for (from, to, bond, eurobond) in [
             ("2007-01-15", "2007-01-30", 15, 15),
             ("2007-08-31", "2007-09-05", 5, 5),

@@ -1,31 +1,33 @@
-//! Draws: what is paid out when, what of it is paid back at once, and in which period the rest begins to bear interest.
+//! Draws: the amount and date of each disbursement, its down payment, and the period in which the rest starts
+//! to accrue interest.
 
 use crate::day::Day;
 use crate::money::Money;
 use crate::periods::Span;
 use crate::terms::{Terms, TermsStatus};
 
-/// A draw with its place in the schedule.
+/// A draw located in the schedule.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ScheduledDraw {
-    /// The period that holds its day; a draw on a due day belongs to the period that begins there.
+    /// The period that contains the draw's date. A draw on a due date belongs to the period that starts on
+    /// that date.
     pub(crate) period: usize,
-    /// Its day.
+    /// The date of the draw.
     pub(crate) on: Day,
-    /// All that is paid out.
+    /// The total amount disbursed.
     pub(crate) drawn: Money,
-    /// What is paid back on the same day.
+    /// The down payment, repaid on the same day.
     pub(crate) down_payment: Money,
 }
 
 impl ScheduledDraw {
-    /// What is left after the down payment; it bears interest.
+    /// Returns the amount left after the down payment, which accrues interest.
     pub(crate) fn financed(&self) -> Money {
         self.drawn.saturating_sub(self.down_payment)
     }
 }
 
-/// Every draw, by day.
+/// Locates every draw in the schedule, in date order.
 pub(crate) fn schedule_draws(terms: &Terms, spans: &[Span]) -> Result<Vec<ScheduledDraw>, TermsStatus> {
     (terms.draws().iter())
         .map(|draw| {
@@ -37,7 +39,8 @@ pub(crate) fn schedule_draws(terms: &Terms, spans: &[Span]) -> Result<Vec<Schedu
 }
 
 impl Terms {
-    /// The share of a draw that is paid back on its day, rounded once, never more than the draw; `None` beyond 128 bits.
+    /// Returns the down payment of a draw, rounded once and capped at the draw. Returns `None` on overflow of
+    /// 128 bits.
     pub fn down_payment_of(&self, drawn: Money) -> Option<Money> {
         let Some(percent) = self.down_payment else { return Some(Money::ZERO) };
         let numerator = drawn.get().checked_mul(u128::from(percent.numerator()))?;

@@ -1,4 +1,4 @@
-//! What a unit of principal bears over a stretch of days: the rate by the day count, exactly.
+//! The exact interest per unit of principal over an interval: the rate multiplied by the day count fraction.
 
 use crate::day::{Day, PeriodUnit};
 use crate::day_count::{DayCount, Share, actual_days, by_calendar_year};
@@ -10,14 +10,14 @@ use crate::terms::{Accrual, Terms};
 use num_bigint::BigUint;
 use num_rational::BigRational;
 
-/// Interest per unit of principal, an exact fraction in lowest terms.
+/// Interest per unit of principal, as an exact fraction in lowest terms.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Factor {
     numerator: u128,
     denominator: u128,
 }
 
-/// The greatest common divisor.
+/// Returns the greatest common divisor.
 pub(crate) const fn gcd(mut a: u128, mut b: u128) -> u128 {
     while b > 0 {
         (a, b) = (b, a % b);
@@ -29,7 +29,7 @@ impl Factor {
     /// No interest.
     pub const ZERO: Factor = Factor { numerator: 0, denominator: 1 };
 
-    /// `numerator / denominator` in lowest terms; `None` where the denominator is zero.
+    /// Creates `numerator / denominator` in lowest terms. Returns `None` if the denominator is zero.
     pub const fn new(numerator: u128, denominator: u128) -> Option<Factor> {
         if denominator == 0 {
             return None;
@@ -38,43 +38,45 @@ impl Factor {
         Some(Factor { numerator: numerator / divisor, denominator: denominator / divisor })
     }
 
-    /// The numerator, in lowest terms.
+    /// Returns the numerator, in lowest terms.
     pub const fn numerator(self) -> u128 {
         self.numerator
     }
-    /// The denominator, in lowest terms, at least one.
+    /// Returns the denominator, in lowest terms and at least one.
     pub const fn denominator(self) -> u128 {
         self.denominator
     }
-    /// The same as a big rational.
+    /// Converts the factor to a big rational.
     pub fn to_rational(self) -> BigRational {
         BigRational::new_raw(self.numerator.into(), self.denominator.into())
     }
 }
 
-/// How a loan accrues: its rate, its day count, and whether periods are charged by the day or whole.
+/// A loan's accrual parameters: its rate, its day count, and whether interest is charged per day or per
+/// period.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Accruing {
     /// The rate.
     pub rate: Rate,
-    /// The day count.
+    /// The day count convention.
     pub day_count: DayCount,
-    /// By the day, or by the period.
+    /// Whether interest accrues per day or per period.
     pub accrual: Accrual,
 }
 
 impl Terms {
-    /// How the loan accrues.
+    /// Returns the loan's accrual parameters.
     pub const fn accruing(&self) -> Accruing {
         Accruing { rate: self.rate, day_count: self.day_count, accrual: self.accrual }
     }
 }
 
 impl Accruing {
-    /// What a unit of principal bears from `from` to `to`, both within `span`; nothing where `to` is not later.
+    /// Returns the interest per unit of principal from `from` to `to`, both within `span`; zero if `to` is
+    /// not after `from`.
     ///
-    /// A part of a period that is counted as a whole (a month of 30 days, or a period charged per period) bears its
-    /// share of it by actual days, so that parts add up to the whole whatever happens in between.
+    /// If a period is counted as a unit (a 30-day month, or per-period accrual), a part of it accrues its
+    /// share by actual days, so that the parts always add up to the total.
     pub fn factor(&self, span: &Span, from: Day, to: Day) -> Factor {
         let part = Share { numerator: actual_days(from, to), denominator: span.days().max(1) };
         let percent = self.rate.percent;
@@ -96,13 +98,14 @@ impl Accruing {
             RateBasis::Annual => 1,
             RateBasis::Daily => rate_days,
         };
-        // At most 64 + 9 + 54 bits above and 50 + 7 + 47 below: see the limits on rates and days.
+        // The numerator has at most 64 + 9 + 54 bits and the denominator 50 + 7 + 47; see the limits on rates
+        // and days.
         let numerator = u128::from(percent.numerator()) * u128::from(days) * u128::from(years.numerator);
         let denominator = u128::from(percent.denominator()) * 100 * u128::from(years.denominator);
         Factor::new(numerator, denominator).unwrap_or(Factor::ZERO)
     }
 
-    /// The fraction of a year by the day count, and how many days that year has where the rate is by the day.
+    /// Returns the year fraction under the day count, and the days per year that apply to a daily rate.
     fn by_days(&self, span: &Span, from: Day, to: Day, part: Share) -> (Share, u64) {
         let year_days = self.day_count.year_days();
         let days = if self.day_count.counts_months() {
@@ -128,15 +131,17 @@ impl Accruing {
     }
 }
 
-/// A product of two shares. Days and years are small: three hundred years have fewer than 2^17 days, so neither side
-/// passes 2^60.
+/// Multiplies two fractions. Three hundred years have fewer than 2^17 days, so neither numerator nor
+/// denominator exceeds 2^60.
 fn multiply(a: Share, b: Share) -> Share {
     Share { numerator: a.numerator * b.numerator, denominator: a.denominator * b.denominator }
 }
 
-/// Interest on several balances, each over its own stretch of days, rounded once; `None` beyond 128 bits.
+/// Returns the interest on several balances, each over its own interval, rounded once. Returns `None` on
+/// overflow of 128 bits.
 ///
-/// This is how interest between due days is reckoned: keep what was owed from when to when, never a rounded sum.
+/// Use this to calculate interest between due dates: store each balance with its interval, never a rounded
+/// sum.
 pub fn interest(parts: &[(Money, Factor)], mode: RoundingMode, unit: Money) -> Option<Money> {
     let (mut numerator, mut denominator) = (BigUint::ZERO, BigUint::from(1_u8));
     for (balance, factor) in parts {

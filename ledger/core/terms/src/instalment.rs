@@ -4,9 +4,9 @@ use crate::day::Day;
 use crate::money::Money;
 
 named! {
-    /// What a row of a schedule is.
+    /// The kind of a schedule row.
     RowKind {
-        /// A share of a draw, paid back on the draw's day.
+        /// The down payment of a draw, repaid on the day of the draw.
         DownPayment = 1, "down_payment";
         /// An instalment.
         Instalment = 2, "instalment";
@@ -18,13 +18,13 @@ named! {
 /// One row of a schedule.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Instalment {
-    /// Its place in the schedule, from one, over rows of every kind.
+    /// The 1-based position in the schedule, counting rows of every kind.
     pub n: u32,
-    /// What kind of row it is.
+    /// The kind of row.
     pub kind: RowKind,
-    /// The first day of the period whose interest it bears; for rows without a period its due day.
+    /// The first day of the row's interest period; for a row without a period, its due date.
     pub from: Day,
-    /// The day it falls due.
+    /// The due date.
     pub due: Day,
     /// The principal part.
     pub principal: Money,
@@ -34,12 +34,12 @@ pub struct Instalment {
     pub fees: Money,
     /// Principal + interest + fees.
     pub total: Money,
-    /// The principal still owed after it, draws on its due day included.
+    /// The outstanding principal after this row, including draws on its due date.
     pub outstanding: Money,
 }
 
 impl Instalment {
-    /// A row with nothing in it, to be written over.
+    /// An empty row, used as a placeholder to be overwritten.
     pub const EMPTY: Instalment = Instalment {
         n: 0,
         kind: RowKind::Instalment,

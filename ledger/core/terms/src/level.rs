@@ -1,12 +1,12 @@
 //! The level instalment, solved exactly.
 //!
-//! Let period i bear f(i) per unit of what is owed. A level instalment A takes what is owed from w to w x (1 + f) - A.
-//! Setting what is owed after the last instalment to zero and solving for A:
+//! Let period i accrue f(i) per unit of the outstanding balance. A level instalment A changes the balance
+//! from w to w x (1 + f) - A. Setting the balance after the last instalment to zero and solving for A gives:
 //!
 //! A = w(k) x (1 + f(k+1)) ... (1 + f(n)) / sum over m from k to n of (1 + f(m+1)) ... (1 + f(n))
 //!
-//! where w(k) is what is owed at the end of period k, its interest included. With every f = g / d over one common
-//! denominator d the numerator and the denominator are whole numbers, so nothing is rounded before A itself.
+//! where w(k) is the balance at the end of period k, including its interest. With every f = g / d over a
+//! common denominator d, the numerator and denominator are integers, so nothing is rounded before A itself.
 
 use crate::factor::{Factor, gcd};
 use crate::money::Money;
@@ -14,8 +14,9 @@ use crate::rounding::Rounding;
 use num_bigint::BigUint;
 use num_rational::BigRational;
 
-/// The level instalment that clears what is owed at the end of a period, its interest included, when the periods after
-/// that one bear these factors. Solved exactly and rounded once; `None` beyond 128 bits.
+/// Returns the level instalment that repays the balance at the end of a period, including its interest, given
+/// the factors of the later periods. It is solved exactly and rounded once. Returns `None` on overflow of 128
+/// bits.
 pub fn level(owed: &BigRational, later: &[Factor], rounding: &Rounding) -> Option<Money> {
     let common = CommonDenominator::of(later.iter().copied());
     let later = later.iter().map(|factor| common.numerator(*factor));
@@ -30,44 +31,44 @@ pub fn level(owed: &BigRational, later: &[Factor], rounding: &Rounding) -> Optio
     )
 }
 
-/// Factors brought to one denominator.
+/// The common denominator of a set of factors.
 pub(crate) struct CommonDenominator {
-    /// The denominator of all.
+    /// The common denominator.
     pub(crate) denominator: BigUint,
 }
 
 impl CommonDenominator {
-    /// The least common denominator of all factors.
+    /// Returns the least common denominator of the factors.
     pub(crate) fn of(factors: impl Iterator<Item = Factor>) -> CommonDenominator {
         let mut denominator = BigUint::from(1_u8);
         for factor in factors {
-            // The remainder of a division by 128 bits fits 128 bits.
+            // The remainder of a division by a 128-bit number fits in 128 bits.
             let rest = u128::try_from(&denominator % factor.denominator()).unwrap_or(0);
             denominator *= factor.denominator() / gcd(factor.denominator(), rest);
         }
         CommonDenominator { denominator }
     }
 
-    /// A factor's numerator over the common denominator.
+    /// Returns a factor's numerator over the common denominator.
     pub(crate) fn numerator(&self, factor: Factor) -> BigUint {
         &self.denominator / factor.denominator() * factor.numerator()
     }
 }
 
-/// What the level of each period is multiplied by and divided by, from the last period backwards.
+/// The multiplier and divisor of each period's level instalment, calculated backwards from the last period.
 pub(crate) struct Levels {
     /// For each period k: the product of (d + g) after k, and the weighted sum of such products from k on, times d.
     weights: Vec<(BigUint, BigUint)>,
 }
 
-/// An exact figure, `numerator / denominator`.
+/// An exact fraction, `numerator / denominator`.
 pub(crate) struct ExactFraction {
     pub(crate) numerator: BigUint,
     pub(crate) denominator: BigUint,
 }
 
 impl Levels {
-    /// Prepares the levels of all periods whose factors have these numerators over `denominator`.
+    /// Precomputes the weights of all periods from their factors' numerators over `denominator`.
     pub(crate) fn new(numerators: &[BigUint], denominator: &BigUint) -> Levels {
         let mut product = BigUint::from(1_u8);
         let mut sum = BigUint::ZERO;
@@ -81,8 +82,9 @@ impl Levels {
         Levels { weights }
     }
 
-    /// The level from period `index` on that clears `owed`: what is owed at that period's end, interest included, as
-    /// a numerator over the common denominator. `None` beyond the last period.
+    /// Returns the level instalment, from period `index` on, that repays `owed`: the balance at the end of
+    /// that period, including interest, as a numerator over the common denominator. Returns `None` past the
+    /// last period.
     pub(crate) fn repaying(&self, index: usize, owed: &BigUint) -> Option<ExactFraction> {
         let (product, sum) = self.weights.get(index)?;
         Some(ExactFraction { numerator: owed * product, denominator: sum.clone() })

@@ -1,14 +1,15 @@
-//! Loan terms and the schedules that follow from them, exactly.
+//! Loan terms and the exact calculation of their schedules.
 //!
-//! [`Terms`] say what was agreed; [`schedule()`] answers with what is due, when. In between everything is integer or
-//! rational: interest is principal times days times rate, and it is rounded once, where it is billed.
+//! [`Terms`] describe the contract, and [`schedule()`] returns the amounts due and their dates. All
+//! intermediate values are integers or rationals: interest is principal times days times rate, rounded once
+//! when it is billed.
 //!
 //! **Invariants.** The principal parts of a schedule add up to the loan; the last `outstanding` is zero; every
 //! total is principal + interest + fees; the same terms give the same schedule on every machine.
 //!
-//! **What the names mean elsewhere.**
+//! **Equivalent terminology.**
 //!
-//! | here                               | in Apache Fineract                                | as lenders say                  |
+//! | here                               | in Apache Fineract                                | industry term                   |
 //! |------------------------------------|---------------------------------------------------|---------------------------------|
 //! | `equal_instalment`, `declining`    | equal instalments, declining balance              | annuity, level payment          |
 //! | `equal_principal`                  | equal principal payments                          | linear, straight principal      |
@@ -24,18 +25,20 @@
 //! | `later_draws: remaining_term`      | tranches of a progressive schedule                | re-amortised at each advance    |
 //! | `later_draws: whole_term`          | tranches of a cumulative schedule                 | instalment of the full facility |
 //!
-//! The figures agree with that engine's published schedules (`tests/published.rs`) but for three habits of it: it may
-//! move a level by a cent to bring the last instalment nearer to the others, it rounds each stretch of a period split by
-//! a draw, and its act/act gives 31 December to the new year. Here a level is rounded once, a period's interest once,
-//! and the year begins on 1 January.
+//! The amounts match that engine's published schedules (`tests/published.rs`) except for three of its
+//! conventions: it may adjust the level instalment by a cent to bring the last instalment closer to the
+//! others, it rounds each part of a period that is split by a draw, and its act/act assigns 31 December to
+//! the new year. Here the level instalment is rounded once, a period's interest is rounded once, and the year
+//! starts on 1 January.
 //!
-//! **Limits.** [`PERIODS_MAX`] instalments, days from [`Day::MIN`] to [`Day::MAX`], money up to
-//! [`Money::PRINCIPAL_MAX`]. Terms outside them, or at odds with themselves, are refused with a [`TermsStatus`].
+//! **Limits.** [`PERIODS_MAX`] instalments, dates from [`Day::MIN`] to [`Day::MAX`], and amounts up to
+//! [`Money::PRINCIPAL_MAX`]. Terms that exceed these limits or are inconsistent are rejected with a
+//! [`TermsStatus`].
 //!
-//! **Deliberately absent.** A clock (no day is "today"), a float, holidays (they move days in the book, where the
-//! calendar is), and anything that happens after the first day: lateness, prepayment and penalties are the book's.
+//! **Out of scope.** A clock (there is no "today"), floats, holidays (the book has the calendar and rolls the
+//! dates), and anything that happens after the first day: the book handles arrears, prepayment and penalties.
 //!
-//! Tested beside each module, and against published schedules in `tests/`.
+//! Tested by unit tests in each module, and against published schedules in `tests/`.
 
 #![deny(clippy::float_arithmetic, clippy::as_conversions)]
 

@@ -1,4 +1,4 @@
-//! Money in minor units, and its major-unit text at the edge.
+//! Amounts in minor units, and their conversion to and from text in major units.
 
 use core::fmt;
 
@@ -6,49 +6,49 @@ use core::fmt;
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Money(u128);
 
-/// The most decimals a currency can have here; ISO 4217 knows up to four.
+/// Maximum number of decimals of a currency. ISO 4217 uses up to four.
 pub const DECIMALS_MAX: u8 = 9;
 
 impl Money {
-    /// Nothing.
+    /// Zero.
     pub const ZERO: Money = Money(0);
-    /// The largest principal: ten million million million minor units, with room above it for interest.
+    /// The maximum principal: 10^19 minor units, which leaves headroom for interest.
     pub const PRINCIPAL_MAX: Money = Money(10_000_000_000_000_000_000);
 
-    /// Wraps minor units.
+    /// Creates an amount from minor units.
     pub const fn new(minor: u128) -> Money {
         Money(minor)
     }
-    /// The minor units.
+    /// Returns the amount in minor units.
     pub const fn get(self) -> u128 {
         self.0
     }
-    /// Whether this is nothing.
+    /// Returns whether the amount is zero.
     pub const fn is_zero(self) -> bool {
         self.0 == 0
     }
-    /// The sum, or `None` beyond 128 bits.
+    /// Returns the sum, or `None` if it overflows 128 bits.
     pub const fn checked_add(self, other: Money) -> Option<Money> {
         match self.0.checked_add(other.0) {
             Some(sum) => Some(Money(sum)),
             None => None,
         }
     }
-    /// The difference, or `None` where it would be negative.
+    /// Returns the difference, or `None` if it would be negative.
     pub const fn checked_sub(self, other: Money) -> Option<Money> {
         match self.0.checked_sub(other.0) {
             Some(difference) => Some(Money(difference)),
             None => None,
         }
     }
-    /// The difference, or nothing where it would be negative.
+    /// Returns the difference, or zero if it would be negative.
     #[must_use]
     pub const fn saturating_sub(self, other: Money) -> Money {
         Money(self.0.saturating_sub(other.0))
     }
 
-    /// Reads major units (`"10000.00"`, `"0.5"`, `"7"`) in a currency with `decimals` decimals. Trailing zeros
-    /// beyond the currency's decimals are allowed; a fraction finer than a minor unit, a sign or an exponent is not.
+    /// Parses major units (`"10000.00"`, `"0.5"`, `"7"`) in a currency with `decimals` decimals. Extra
+    /// trailing zeros are allowed; a fraction of a minor unit, a sign or an exponent is not.
     pub fn parse(text: &str, decimals: u8) -> Option<Money> {
         let (integer, fraction) = text.split_once('.').unwrap_or((text, ""));
         if integer.is_empty() || (text.contains('.') && fraction.is_empty()) || decimals > DECIMALS_MAX {
@@ -68,7 +68,7 @@ impl Money {
         Some(Money(minor))
     }
 
-    /// Prints major units with exactly `decimals` decimals.
+    /// Formats the amount in major units with exactly `decimals` decimals.
     pub const fn display(self, decimals: u8) -> MoneyDisplay {
         MoneyDisplay { money: self, decimals }
     }
@@ -80,7 +80,7 @@ impl fmt::Debug for Money {
     }
 }
 
-/// Money on its way to a reader, in major units.
+/// Displays an amount in major units.
 #[derive(Clone, Copy, Debug)]
 pub struct MoneyDisplay {
     money: Money,

@@ -1,13 +1,16 @@
-//! One macro for enums whose variants have a name that people and programs read and write, and a number that is stored: the
-//! choices that terms are made of, statuses, roles.
+//! A macro for enums whose variants have a textual name for input and output and a number for storage, such
+//! as term options, statuses and roles.
 
 /// Declares such an enum, with `ALL`, `number`, `from_number`, `name`, `from_name` and `Display`.
 ///
-/// - Its numbers are `u8` where no other type is stated: `Name: u16 { ... }`.
-/// - Rows may have further texts behind the name, each told by a function of its own: `Name: u16, field, help { ... }`.
-/// - Behind its own rows an enum may have `others { Variant(Status) = 10_000; }`: all of another one, numbered from there on. Of
-///   several the one with the largest numbers stands first.
-/// - `Name [3] { One, "one"; ... }` declares three choices that are stored by their place, the first of which is the default.
+/// - The numbers are `u8` unless another type is specified: `Name: u16 { ... }`.
+/// - Rows may have additional strings after the name, each with its own accessor:
+///   `Name: u16, field, help { ... }`.
+/// - After its own rows, an enum may have `others { Variant(Status) = 10_000; }`, which embeds all variants
+///   of another enum, numbered from that offset. If there are several, list the one with the largest offset
+///   first.
+/// - `Name [3] { One, "one"; ... }` declares three variants that are stored by index. The first is the
+///   default.
 #[macro_export]
 macro_rules! named {
     ($(#[$doc:meta])* $name:ident { $($rows:tt)* }) => {
@@ -22,29 +25,29 @@ macro_rules! named {
         }
 
         impl $name {
-            /// Every one, in this order.
+            /// All variants, in declaration order.
             pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// The number it is stored under, for ever.
+            /// Returns the stored number, which never changes.
             pub const fn number(self) -> $stored {
                 match self {
                     $(Self::$variant => $number,)*
                 }
             }
-            /// The one of a stored number, or `None` where this release knows no such number.
+            /// Returns the variant with a stored number, or `None` if this release does not know the number.
             pub const fn from_number(number: $stored) -> Option<Self> {
                 match number {
                     $($number => Some(Self::$variant),)*
                     _ => None,
                 }
             }
-            /// The name that people and programs read.
+            /// Returns the name used in APIs and output.
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$variant => $text,)*
                 }
             }
-            /// The one of a name, or `None` where there is no such name.
+            /// Returns the variant with this name, or `None` if there is none.
             pub fn from_name(name: &str) -> Option<Self> {
                 match name {
                     $($text => Some(Self::$variant),)*
@@ -73,17 +76,17 @@ macro_rules! named {
         }
 
         impl $name {
-            /// Every choice.
+            /// All variants.
             pub const ALL: [Self; $count] = [Self::$first, $(Self::$variant),*];
 
-            /// The name that people and programs read.
+            /// Returns the name used in APIs and output.
             pub const fn name(self) -> &'static str {
                 match self {
                     Self::$first => $first_text,
                     $(Self::$variant => $text,)*
                 }
             }
-            /// The choice of a name, or `None` where there is none.
+            /// Returns the variant with this name, or `None` if there is none.
             pub fn from_name(name: &str) -> Option<Self> {
                 Self::ALL.into_iter().find(|choice| choice.name() == name)
             }
@@ -117,17 +120,17 @@ macro_rules! named {
         }
 
         impl $name {
-            /// Its own, in this order.
+            /// The enum's own variants, in declaration order.
             pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// The number it is stored under, for ever.
+            /// Returns the stored number, which never changes.
             pub const fn number(self) -> $stored {
                 match self {
                     $(Self::$variant => $number,)*
                     $(Self::$other(status) => status.number().saturating_add($from),)+
                 }
             }
-            /// The one of a stored number, or `None` where this release knows no such number.
+            /// Returns the variant with a stored number, or `None` if this release does not know the number.
             pub fn from_number(number: $stored) -> Option<Self> {
                 $(if let Some(number) = number.checked_sub($from) {
                     return $status::from_number(number).map(Self::$other);
@@ -137,7 +140,7 @@ macro_rules! named {
                     _ => None,
                 }
             }
-            /// The name that people and programs read.
+            /// Returns the name used in APIs and output.
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$variant => $text,)*

@@ -1,8 +1,9 @@
-//! What each period bears, exactly: on the declining balance, or flat.
+//! Exact interest per period, on the declining balance or flat.
 //!
-//! Declining interest is what is owed times the factor of the stretch it was owed in. Flat interest is the same on all
-//! that was drawn so far, whatever was paid back of it. Charged per period, it is one sum that the instalments share and
-//! the last of them completes; by the day, each period stands for itself.
+//! Declining interest is the balance owed times the factor of the interval in which it was owed. Flat
+//! interest uses the same formula on the total drawn so far, regardless of repayments. When charged per
+//! period, it is a single total that the instalments share, with the last one taking the remainder. When
+//! charged by the day, each period is calculated independently.
 
 use crate::draws::ScheduledDraw;
 use crate::factor::Factor;
@@ -13,45 +14,45 @@ use crate::rounding::Rounding;
 use crate::terms::{Accrual, Amortisation, FlatBase, InterestMethod, Terms};
 use num_bigint::BigUint;
 
-/// What a period bears, as numerators over one denominator.
+/// The interest of each period, as numerators over a common denominator.
 pub(crate) enum PeriodInterest {
     Declining(Declining),
     Flat(Flat),
 }
 
-/// Interest on what is owed.
+/// Interest on the outstanding balance.
 pub(crate) struct Declining {
     denominator: BigUint,
-    /// What a unit owed over all of each period bears; nothing in an interest-free one.
+    /// The interest on one unit owed for the whole of each period; zero in an interest-free period.
     periods: Vec<BigUint>,
-    /// What a unit of each draw bears in the period that holds its day.
+    /// The interest on one unit of each draw in the period that contains its date.
     draws: Vec<BigUint>,
-    /// Only where a level is to be solved.
+    /// Present only if a level instalment must be solved.
     levels: Option<Levels>,
 }
 
-/// Interest on what was lent.
+/// Interest on the amount lent.
 pub(crate) struct Flat {
     denominator: BigUint,
-    /// What a unit lent over all of each period bears; nothing in an interest-free one.
+    /// The interest on one unit lent for the whole of each period; zero in an interest-free period.
     periods: Vec<BigUint>,
-    /// What interest on each draw is reckoned on, and what the draw bears in the period that holds its day.
+    /// Each draw's interest base, and its interest in the period that contains its date.
     draws: Vec<(Money, BigUint)>,
-    /// What interest is reckoned on so far.
+    /// The interest base so far.
     lent: BigUint,
-    /// All that is charged, where it is one sum.
+    /// The total interest, if it is charged as a single total.
     total: Option<BigUint>,
     rounding: Rounding,
 }
 
-/// What is owed at a point of the walk through the periods.
+/// The principal owed at one point of the iteration over the periods.
 #[derive(Clone, Copy)]
 pub(crate) struct Owed {
-    /// Before the draws of this period.
+    /// The balance before this period's draws.
     pub(crate) before: Money,
-    /// With the draws of this period.
+    /// The balance including this period's draws.
     pub(crate) current: Money,
-    /// All that is ever drawn, less down payments.
+    /// The total of all draws, less down payments.
     pub(crate) lent: Money,
 }
 
@@ -63,7 +64,7 @@ impl PeriodInterest {
         }
     }
 
-    /// The denominator of everything here.
+    /// Returns the common denominator.
     pub(crate) fn denominator(&self) -> &BigUint {
         match self {
             PeriodInterest::Declining(declining) => &declining.denominator,
@@ -71,7 +72,7 @@ impl PeriodInterest {
         }
     }
 
-    /// What period `index` bears; `arrived` are its draws, as a range of all draws.
+    /// Returns the interest of period `index`. `new_draws` is the range of draws made in that period.
     pub(crate) fn period(
         &mut self,
         index: usize,
@@ -85,7 +86,7 @@ impl PeriodInterest {
         }
     }
 
-    /// All interest of the loan, where it is one sum.
+    /// Returns the loan's total interest, if it is charged as a single total.
     pub(crate) fn total(&self) -> Option<&BigUint> {
         match self {
             PeriodInterest::Declining(_) => None,
@@ -93,7 +94,8 @@ impl PeriodInterest {
         }
     }
 
-    /// The level that clears what is owed from period `index` on, its interest being `own`.
+    /// Returns the level instalment that repays the balance from period `index` onwards, given that period's
+    /// interest `period_interest`.
     pub(crate) fn level(&self, index: usize, owed: Owed, period_interest: &BigUint) -> Option<ExactFraction> {
         match self {
             PeriodInterest::Declining(declining) => {
@@ -104,8 +106,8 @@ impl PeriodInterest {
         }
     }
 
-    /// The level that would clear all draws over the whole term, had they been made at the start; `first` is the first
-    /// period with principal.
+    /// Returns the level instalment that would repay all draws over the full term if they had been made at
+    /// the start. `first` is the first period that repays principal.
     pub(crate) fn whole_term_level(&self, first: usize, owed: Owed) -> Option<ExactFraction> {
         match self {
             PeriodInterest::Declining(declining) => {
@@ -120,7 +122,8 @@ impl PeriodInterest {
     }
 }
 
-/// The factors of every period, and of every draw in the period that holds its day; nothing where grace charges none.
+/// Returns the interest factor of every period, and of every draw in the period that contains its date.
+/// Factors are zero during an interest-free grace period.
 fn factors(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw]) -> (Vec<Factor>, Vec<Factor>) {
     let accruing = terms.accruing();
     let factor = |index: usize, span: &Span, from| {
@@ -196,8 +199,8 @@ impl Flat {
         })
     }
 
-    /// The balance and the interest that is billed from period `index` on, whose own is `own`, spread evenly over the
-    /// instalments from there.
+    /// Spreads the balance and the interest billed from period `index` onwards evenly over the remaining
+    /// instalments. `period_interest` is the interest of that period.
     fn level(&self, index: usize, balance: Money, period_interest: &BigUint, lent: &BigUint) -> Option<ExactFraction> {
         let later = self.periods.iter().skip(index.saturating_add(1)).map(|factor| factor * lent);
         let all = core::iter::once(period_interest.clone()).chain(later);
@@ -212,7 +215,7 @@ impl Flat {
         })
     }
 
-    /// Interest as it is billed.
+    /// Rounds interest as it is billed.
     fn billed(&self, exact: &BigUint) -> Option<BigUint> {
         let rounded = self.rounding.mode.divide_any(exact, &self.denominator, self.rounding.to)?;
         Some(&self.denominator * rounded.get())

@@ -1,33 +1,33 @@
-//! The periods of a loan: from which day to which, and how each is counted.
+//! The periods of a loan: their start and end dates, and how each is counted.
 //!
-//! Due days are the anchor + k periods, clamped to the month's end and never chained. The anchor is `disbursed_on`,
-//! or `first_due_on` where that is given; a first period that is then longer or shorter than a period is not charged as
-//! one: it bears the day count's share of a year.
+//! Due dates are the anchor + k periods, clamped to the end of the month and never chained. The anchor is
+//! `first_due_on` if specified, otherwise `disbursed_on`. A first period that is then longer or shorter than
+//! a regular one is not charged as a full period: it accrues the day count's fraction of a year.
 
 use crate::day::{Day, Period, PeriodUnit};
 use crate::day_count::{Share, actual_days, thirty_day_months, whole_months};
 use crate::terms::{PERIODS_MAX, Terms, TermsStatus, Timing};
 
-/// One period: the days whose interest an instalment bears.
+/// One period: the days for which an instalment charges interest.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Span {
-    /// The first day that bears interest.
+    /// The first day that accrues interest.
     pub from: Day,
-    /// The due day; it bears interest in the next period.
+    /// The due date, which accrues interest in the next period.
     pub due: Day,
-    /// The period it is charged as, where interest accrues per period; `None` where it is longer or shorter.
+    /// The regular period that it is charged as under per-period accrual; `None` if it is longer or shorter.
     pub charged: Option<Period>,
-    /// Its days where months count 30.
+    /// Its length in days when months count as 30 days.
     pub thirty_days: Share,
 }
 
 impl Span {
-    /// Actual days.
+    /// Returns the actual number of days.
     pub fn days(&self) -> u64 {
         actual_days(self.from, self.due)
     }
 
-    /// A period that is exactly one of its kind.
+    /// Creates a regular period.
     fn regular_period(from: Day, due: Day, period: Period) -> Span {
         let thirty_days = match period.unit {
             PeriodUnit::Month => Share { numerator: u64::from(period.every) * 30, denominator: 1 },
@@ -36,7 +36,7 @@ impl Span {
         Span { from, due, charged: Some(period), thirty_days }
     }
 
-    /// A period that is longer or shorter.
+    /// Creates an irregular period, longer or shorter than a regular one.
     fn irregular(from: Day, due: Day, unit: Option<PeriodUnit>) -> Span {
         let thirty_days = match unit {
             Some(PeriodUnit::Month) | None => thirty_day_months(from, due),
@@ -47,7 +47,8 @@ impl Span {
         Span { from, due, charged: None, thirty_days }
     }
 
-    /// The first period of a loan: whole where it is one period long, seen from either end.
+    /// Creates the first period of a loan. It is regular if it is exactly one period long, measured from
+    /// either end.
     fn first(from: Day, due: Day, period: Period) -> Span {
         let backwards = match period.unit {
             PeriodUnit::Month => due.plus_months(i32::from(period.every).saturating_neg()),
@@ -61,7 +62,8 @@ impl Span {
         }
     }
 
-    /// A period between listed due days. Without a stated period, one of whole months is charged as such.
+    /// Creates a period between explicit due dates. If no period is specified, a whole number of months is
+    /// charged as such.
     fn listed(from: Day, due: Day, period: Option<Period>) -> Span {
         let irregular = Span::irregular(from, due, period.map(|period| period.unit));
         let charged_as = period.or_else(|| match whole_months(from, due) {
@@ -74,10 +76,10 @@ impl Span {
     }
 }
 
-/// Every period of a loan, in order; at least one.
+/// Returns all periods of a loan in order; there is at least one.
 ///
 /// # Errors
-/// The first status that applies, where the due days are none or out of order.
+/// Returns the first applicable status if there are no due dates or they are out of order.
 pub fn spans(terms: &Terms) -> Result<Vec<Span>, TermsStatus> {
     match &terms.timing {
         Timing::Regular { periods, period, first_due_on } => {

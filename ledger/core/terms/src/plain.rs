@@ -1,14 +1,16 @@
-//! Plain terms, reckoned in machine integers: the same schedule as [`crate::exact_schedule()`], without allocating.
+//! The fast path for plain terms: the same schedule as [`crate::exact_schedule()`], calculated in machine
+//! integers without allocating.
 //!
-//! One draw, no down payment, no grace, no fees, declining interest: that is almost every loan a bank makes, and at
-//! disbursement it has a microsecond for each. Here a period bears `owed x g / d`, with one denominator `d` for the
-//! whole loan and everything in 128 bits, checked. Whatever is not plain, or does not fit, is `None`: then the exact
-//! way is taken, as [`crate::schedule()`] does. The two never differ; `tests/plain.rs` holds one against the other.
+//! Plain terms have one draw, no down payment, no grace period, no fees and declining-balance interest. That
+//! covers almost every loan, and a disbursement has a budget of one microsecond per loan. A period accrues
+//! `owed x g / d`, with one denominator `d` for the entire loan and checked 128-bit arithmetic. Terms that
+//! are not plain or that overflow yield `None`, and the caller falls back to the exact calculation, as
+//! [`crate::schedule()`] does. The two never differ; `tests/plain.rs` compares them.
 //!
-//! The level instalment is P / (v(1) + ... + v(n)), where v(k) = d / (d + g(1)) x ... x d / (d + g(k)) is what a unit
-//! due after k periods is worth. The v are reckoned with 63 binary places and cut, so the sum lies between two bounds
-//! that are known; where both bounds give the same rounded level, that is the level, and where they do not (a tie, or a
-//! figure within a millionth of a fen of one), it is `None` again.
+//! The level instalment is P / (v(1) + ... + v(n)), where v(k) = d / (d + g(1)) x ... x d / (d + g(k)) is the
+//! discount factor for k periods. The v are calculated with 63 fractional bits and truncated, so the sum has
+//! known lower and upper bounds. If both bounds give the same rounded instalment, that is the result.
+//! Otherwise (a tie, or a value within a millionth of a fen of one) the result is again `None`.
 
 mod walk;
 
@@ -24,23 +26,23 @@ use crate::rounding::Rounding;
 use crate::terms::{Accrual, Amortisation, Grace, InterestMethod, PERIODS_MAX, Terms, Timing};
 use crate::ticks::{Clock, DAYS_OF_YEARS, TickRate};
 
-/// Binary places of what a unit due later is worth.
+/// Number of fractional bits of a discount factor.
 const FRACTION_BITS: u32 = 63;
-/// Numerators and denominators stay below this, so that no product of two figures passes 128 bits.
+/// Upper bound on numerators and denominators, so that no product of two of them overflows 128 bits.
 const OPERAND_MAX: u128 = 1 << 63;
 
-/// What each period counts.
+/// The unit in which a period's interest is counted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum AccrualUnit {
     /// The same in every period: `per_period`, or whole months of 30 days.
     PerPeriod,
     /// Actual days.
     Days,
-    /// Actual days of common and of leap years, over 365 x 366.
+    /// Actual days of common and leap years, over 365 x 366.
     DaysOfYears,
 }
 
-/// Terms that are plain enough, ready for any principal and day of disbursement.
+/// Plain terms, precomputed for use with any principal and disbursement date.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Plain {
     amortisation: Amortisation,
@@ -48,15 +50,15 @@ pub struct Plain {
     periods: u16,
     period: Period,
     accrual_unit: AccrualUnit,
-    /// What a unit of principal bears for each unit counted.
+    /// The numerator of the interest per unit of principal and accrual unit.
     numerator: u128,
-    /// Over this.
+    /// The denominator of that fraction.
     denominator: u128,
 }
 
 impl Plain {
-    /// The plain part of these terms; `None` where they are not plain. Their principal and `disbursed_on` are left
-    /// out: [`Self::rows`] takes those of the loan at hand.
+    /// Precomputes plain terms, or returns `None` if the terms are not plain. The principal and
+    /// `disbursed_on` are ignored: [`Self::rows`] takes those of the individual loan.
     pub fn of(terms: &Terms) -> Option<Plain> {
         let plain = terms.disbursements.is_empty()
             && terms.fees.is_empty()
@@ -90,7 +92,7 @@ impl Plain {
         (plain.numerator < OPERAND_MAX && plain.denominator < OPERAND_MAX).then_some(plain)
     }
 
-    /// How many rows a schedule has.
+    /// Returns the number of rows in a schedule.
     pub fn row_count(&self) -> usize {
         match self.amortisation {
             Amortisation::Bullet => 1,
@@ -100,7 +102,7 @@ impl Plain {
         }
     }
 
-    /// The due day of a row, from zero, of a loan that has a schedule.
+    /// Returns the due date of the 0-based `row`, for a loan that has a schedule.
     pub fn due_on(&self, disbursed_on: Day, row: u16) -> Option<Day> {
         let periods = match self.amortisation {
             Amortisation::Bullet => self.periods,
@@ -111,8 +113,9 @@ impl Plain {
         disbursed_on.plus_periods(self.period, u32::from(periods))
     }
 
-    /// Writes the schedule of one loan into the first rows, and says how many. `None` where there is no room, the terms
-    /// cannot be kept or a figure does not fit: then [`crate::schedule()`] knows the answer or the status.
+    /// Writes one loan's schedule to the start of `rows` and returns the number of rows. Returns `None` if
+    /// the slice is too short, the terms cannot be met or a value overflows; [`crate::schedule()`] then
+    /// returns the schedule or the status.
     pub fn rows(&self, principal: Money, disbursed_on: Day, rows: &mut [Instalment]) -> Option<usize> {
         let mut walk = self.walk(principal, disbursed_on)?;
         let rows = rows.get_mut(..self.row_count())?;
@@ -122,8 +125,9 @@ impl Plain {
         Some(rows.len())
     }
 
-    /// What a sum bears for each tick of an instalment's period, and the sum: the principal owed before it, or where
-    /// interest is fixed at the outset the interest itself, by the days of its period.
+    /// Returns the accrual rate per tick of an instalment's period and the amount that it applies to: the
+    /// principal outstanding before the instalment or, if interest is fixed at the outset, the interest
+    /// itself, spread over the days of the period.
     pub fn running(&self, row: &Instalment) -> (TickRate, Money) {
         let days = u64::try_from(row.from.days_until(row.due)).unwrap_or(0).max(1);
         if self.amortisation == Amortisation::Bullet {
@@ -138,13 +142,13 @@ impl Plain {
         (TickRate::per_tick(self.numerator, self.denominator, ticks, clock), owed)
     }
 
-    /// What a unit of principal bears from one due day to the next, over the denominator.
+    /// Returns the numerator of the interest per unit of principal from one due date to the next.
     fn period_factor(&self, from: Day, due: Day) -> Option<u128> {
         let count = match self.accrual_unit {
             AccrualUnit::PerPeriod => 1,
             AccrualUnit::Days => u128::try_from(from.days_until(due)).ok()?,
             AccrualUnit::DaysOfYears => {
-                // A share over 365 alone counts 366 for each day here, and the other way round.
+                // On the common denominator, each day of a fraction over 365 counts 366, and vice versa.
                 let share = by_calendar_year(from, due);
                 let scale = DAYS_OF_YEARS / u128::from(share.denominator);
                 u128::from(share.numerator).checked_mul(scale)?
@@ -169,7 +173,7 @@ impl Plain {
         row_of(1, (disbursed_on, from), principal, interest, Money::ZERO)
     }
 
-    /// The level, between two bounds.
+    /// Returns the level instalment if its lower and upper bounds agree.
     fn level(&self, principal: Money, disbursed_on: Day) -> Option<Money> {
         let mut discount = 1_u128 << FRACTION_BITS;
         let (mut sum, mut from) = (0_u128, disbursed_on);
@@ -181,8 +185,8 @@ impl Plain {
             sum = sum.checked_add(discount)?;
             from = due;
         }
-        // Each cut is below one, and later factors only make earlier cuts smaller: v(k) is short of the truth by less
-        // than k.
+        // Each truncation loses less than one, and later factors only shrink earlier errors, so v(k) is less
+        // than k below the true value.
         let periods = u128::from(self.periods);
         let error_bound = periods.checked_mul(periods.checked_add(1)?)? / 2;
         let scaled = principal.get().checked_mul(1 << FRACTION_BITS)?;
@@ -205,7 +209,7 @@ fn row_of(
     Some(Instalment { n, kind, from, due, principal, interest, fees, total, outstanding })
 }
 
-/// What is counted, and what each unit of it is as a fraction of what the rate is stated for.
+/// Returns the accrual unit, and the size of one unit as a fraction of the rate's period (a year or a day).
 fn accrual_units(terms: &Terms, period: Period) -> (AccrualUnit, u128, u128) {
     let every = u128::from(period.every);
     let year_days = u128::from(terms.day_count.year_days());

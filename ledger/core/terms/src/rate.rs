@@ -10,7 +10,7 @@ pub struct Percent {
 }
 
 named! {
-    /// What a rate is stated for.
+    /// The period that a rate refers to.
     RateBasis {
         /// Per cent a year.
         Annual = 1, "annual_rate";
@@ -19,16 +19,16 @@ named! {
     }
 }
 
-/// An interest rate: a percentage a year or a day.
+/// An interest rate: a percentage per year or per day.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Rate {
-    /// Year or day.
+    /// Whether the rate is annual or daily.
     pub basis: RateBasis,
-    /// How many per cent.
+    /// The percentage.
     pub percent: Percent,
 }
 
-/// The most decimals a percentage is read with.
+/// Maximum number of decimals in a parsed percentage.
 const PERCENT_DECIMALS_MAX: usize = 15;
 
 impl Percent {
@@ -39,8 +39,8 @@ impl Percent {
     /// The largest denominator: fifteen decimals.
     pub const DENOMINATOR_MAX: u64 = 1_000_000_000_000_000;
 
-    /// `numerator / denominator` per cent in lowest terms, or `None` where the denominator is zero or above
-    /// [`Self::DENOMINATOR_MAX`], or the percentage is above [`Self::WHOLE_MAX`].
+    /// Creates `numerator / denominator` per cent in lowest terms. Returns `None` if the denominator is zero
+    /// or above [`Self::DENOMINATOR_MAX`], or if the percentage is above [`Self::WHOLE_MAX`].
     pub const fn new(numerator: u64, denominator: u64) -> Option<Percent> {
         if denominator == 0 {
             return None;
@@ -56,28 +56,28 @@ impl Percent {
         Some(Percent { numerator, denominator })
     }
 
-    /// The numerator, in lowest terms.
+    /// Returns the numerator, in lowest terms.
     pub const fn numerator(self) -> u64 {
         self.numerator
     }
-    /// The denominator, in lowest terms, at least one.
+    /// Returns the denominator, in lowest terms and at least one.
     pub const fn denominator(self) -> u64 {
         self.denominator
     }
-    /// Whether it is nothing.
+    /// Returns whether the percentage is zero.
     pub const fn is_zero(self) -> bool {
         self.numerator == 0
     }
-    /// Whether it is a hundred per cent.
+    /// Returns whether the percentage is exactly 100.
     pub const fn is_hundred(self) -> bool {
         self.numerator == 100 && self.denominator == 1
     }
-    /// Whether it is more than a hundred per cent.
+    /// Returns whether the percentage exceeds 100.
     pub const fn exceeds_hundred(self) -> bool {
         self.numerator > self.denominator.saturating_mul(100)
     }
 
-    /// Reads a decimal such as `"3.7"` or `"0.05"`, with up to fifteen decimals.
+    /// Parses a decimal such as `"3.7"` or `"0.05"`, with up to fifteen decimals.
     pub fn parse(text: &str) -> Option<Percent> {
         let (integer, fraction) = text.split_once('.').unwrap_or((text, ""));
         let bare_point = text.contains('.') && fraction.is_empty();
@@ -96,18 +96,18 @@ impl Percent {
 }
 
 impl Rate {
-    /// A rate by the year.
+    /// Creates an annual rate.
     pub const fn annual(percent: Percent) -> Rate {
         Rate { basis: RateBasis::Annual, percent }
     }
-    /// A rate by the day.
+    /// Creates a daily rate.
     pub const fn daily(percent: Percent) -> Rate {
         Rate { basis: RateBasis::Daily, percent }
     }
 }
 
 impl fmt::Display for Percent {
-    /// A decimal where it is one, else a fraction.
+    /// Formats the percentage as a decimal if it has a finite one, otherwise as a fraction.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (mut scale, mut decimals) = (1_u64, 0_usize);
         while scale % self.denominator != 0 {

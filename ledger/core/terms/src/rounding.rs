@@ -1,17 +1,17 @@
-//! Rounding: the only place where an exact figure becomes money.
+//! Rounding: the only place where an exact value is converted to money.
 
 use crate::money::Money;
 use num_bigint::BigUint;
 use num_rational::BigRational;
 
 named! {
-    /// Which neighbour an exact figure goes to.
+    /// The direction in which an exact value is rounded.
     RoundingMode {
-        /// To the nearest, a half to the even neighbour.
+        /// To the nearest, with ties to even.
         HalfEven = 1, "half_even";
-        /// To the nearest, a half away from zero.
+        /// To the nearest, with ties away from zero.
         HalfUp = 2, "half_up";
-        /// To the nearest, a half towards zero.
+        /// To the nearest, with ties towards zero.
         HalfDown = 3, "half_down";
         /// Away from zero.
         Up = 4, "up";
@@ -20,10 +20,10 @@ named! {
     }
 }
 
-/// How money is rounded where it is billed.
+/// How amounts are rounded when they are billed.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Rounding {
-    /// Which neighbour.
+    /// The rounding mode.
     pub mode: RoundingMode,
     /// The unit that interest, equal-principal parts and level totals are rounded to, in minor units; at least one.
     pub to: Money,
@@ -32,11 +32,11 @@ pub struct Rounding {
 }
 
 impl Rounding {
-    /// To the minor unit, half to even: what banks do unless they say otherwise.
+    /// Half to even, to the minor unit: the default in banking.
     pub const BANKERS: Rounding =
         Rounding { mode: RoundingMode::HalfEven, to: Money::new(1), instalment_to: None };
 
-    /// The unit for level totals and down payments.
+    /// Returns the rounding unit for level totals and down payments.
     pub const fn instalment_unit(&self) -> Money {
         match self.instalment_to {
             Some(unit) => unit,
@@ -46,8 +46,8 @@ impl Rounding {
 }
 
 impl RoundingMode {
-    /// Whether a quotient with this remainder goes up. `doubled` compares twice the remainder with the divisor, the
-    /// remainder not being zero.
+    /// Returns whether a quotient with a non-zero remainder is rounded up. `doubled` is the comparison of
+    /// twice the remainder with the divisor.
     const fn rounds_up(self, doubled: core::cmp::Ordering, quotient_is_odd: bool) -> bool {
         use core::cmp::Ordering::{Equal, Greater, Less};
         match (self, doubled) {
@@ -61,11 +61,11 @@ impl RoundingMode {
         }
     }
 
-    /// `numerator / denominator` as a whole number of `unit`s, or `None` where the denominator or unit is zero or the
-    /// result leaves 128 bits. The integer twin of [`Self::round`].
+    /// Rounds `numerator / denominator` to a multiple of `unit`. Returns `None` if the denominator or unit is
+    /// zero or the result overflows 128 bits. The integer counterpart of [`Self::round`].
     pub fn divide(self, numerator: u128, denominator: u128, unit: Money) -> Option<Money> {
         let divisor = denominator.checked_mul(unit.get())?;
-        // Most figures fit 64 bits, where the machine divides by itself.
+        // Most values fit in 64 bits, for which the CPU has a native division.
         let small = u64::try_from(numerator).ok().zip(u64::try_from(divisor).ok());
         let (quotient, remainder) = if let Some((numerator, divisor)) = small {
             (u128::from(numerator.checked_div(divisor)?), u128::from(numerator.checked_rem(divisor)?))
@@ -76,14 +76,15 @@ impl RoundingMode {
         let up = if remainder == 0 {
             false
         } else {
-            // Twice the remainder against the divisor, without doubling: remainder <=> divisor - remainder.
+            // Compare twice the remainder with the divisor without doubling: remainder <=> divisor -
+            // remainder.
             self.rounds_up(remainder.cmp(&divisor.checked_sub(remainder)?), quotient % 2 == 1)
         };
         quotient.checked_add(u128::from(up))?.checked_mul(unit.get()).map(Money::new)
     }
 
-    /// `numerator / denominator` as a whole number of `unit`s, of any size; `None` where the denominator or unit is
-    /// zero or the result leaves 128 bits.
+    /// Rounds `numerator / denominator`, of arbitrary size, to a multiple of `unit`. Returns `None` if the
+    /// denominator or unit is zero or the result overflows 128 bits.
     pub fn divide_any(self, numerator: &BigUint, denominator: &BigUint, unit: Money) -> Option<Money> {
         let divisor = denominator * unit.get();
         if divisor == BigUint::ZERO {
@@ -97,8 +98,8 @@ impl RoundingMode {
         quotient.checked_add(u128::from(up))?.checked_mul(unit.get()).map(Money::new)
     }
 
-    /// The exact figure as a whole number of `unit`s; `None` where it is negative, the unit is zero or the result
-    /// leaves 128 bits.
+    /// Rounds an exact value to a multiple of `unit`. Returns `None` if it is negative, the unit is zero or
+    /// the result overflows 128 bits.
     pub fn round(self, exact: &BigRational, unit: Money) -> Option<Money> {
         self.divide_any(&exact.numer().to_biguint()?, &exact.denom().to_biguint()?, unit)
     }

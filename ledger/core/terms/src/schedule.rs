@@ -1,7 +1,8 @@
-//! What is due, when: the schedule that follows from the terms.
+//! Calculates the repayment schedule from a loan's terms.
 //!
-//! The walk goes from period to period. Each bears its interest exactly; it is rounded where it is billed. Of each
-//! instalment what is not interest is principal, and the last takes the rest, so the principal parts always add up.
+//! The calculation proceeds period by period. Interest accrues exactly and is rounded only when it is billed.
+//! The part of an instalment that is not interest is principal, and the last instalment takes the remainder,
+//! so the principal parts always add up.
 
 use crate::period_interest::{PeriodInterest, Owed};
 use crate::day::Day;
@@ -14,21 +15,22 @@ use crate::plain::Plain;
 use crate::terms::{Amortisation, LaterDraws, Terms, TermsStatus};
 use num_bigint::BigUint;
 
-/// What is due, when. The principal parts add up to the loan, and the last `outstanding` is zero.
+/// A repayment schedule. The principal parts add up to the loan amount, and the last `outstanding` is zero.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Schedule {
-    /// The rows, by due day; an instalment stands before the down payment of a draw on its due day.
+    /// The rows in order of due date. An instalment precedes the down payment of a draw on the same date.
     pub instalments: Vec<Instalment>,
-    /// All interest.
+    /// The total interest.
     pub total_interest: Money,
-    /// All that is to be paid: principal, interest and fees.
+    /// The total payable: principal, interest and fees.
     pub total: Money,
 }
 
-/// The schedule of these terms: the plain way where they are plain, else the exact way. The answer is the same.
+/// Calculates the schedule for `terms`, using the fast path for plain terms and exact arithmetic otherwise.
+/// Both give the same result.
 ///
 /// # Errors
-/// The first status that says why the terms cannot be kept.
+/// Returns the first applicable status if the terms are invalid.
 pub fn schedule(terms: &Terms) -> Result<Schedule, TermsStatus> {
     match plain_schedule(terms) {
         Some(schedule) => Ok(schedule),
@@ -36,7 +38,7 @@ pub fn schedule(terms: &Terms) -> Result<Schedule, TermsStatus> {
     }
 }
 
-/// The schedule by machine integers, where that can be.
+/// Calculates the schedule with machine integers, if possible.
 fn plain_schedule(terms: &Terms) -> Option<Schedule> {
     let plain = Plain::of(terms)?;
     let mut rows = vec![Instalment::EMPTY; plain.row_count()];
@@ -46,11 +48,11 @@ fn plain_schedule(terms: &Terms) -> Option<Schedule> {
     Some(Schedule { instalments: rows, total_interest, total })
 }
 
-/// The schedule of these terms by whole numbers of any size: every kind of terms, and what the plain way is held
-/// against.
+/// Calculates the schedule with arbitrary-precision integers. Supports all terms, and is the reference
+/// against which the fast path is tested.
 ///
 /// # Errors
-/// The first status that says why the terms cannot be kept.
+/// Returns the first applicable status if the terms are invalid.
 pub fn exact_schedule(terms: &Terms) -> Result<Schedule, TermsStatus> {
     let spans = terms.check()?;
     let draws = schedule_draws(terms, &spans)?;
@@ -58,32 +60,32 @@ pub fn exact_schedule(terms: &Terms) -> Result<Schedule, TermsStatus> {
     rows(terms, &spans, &draws, &parts).ok_or(TermsStatus::AmountTooLarge)
 }
 
-/// Principal and interest of one instalment.
+/// The principal and interest of one instalment.
 #[derive(Clone, Copy, Debug)]
 struct Part {
     principal: Money,
     interest: Money,
 }
 
-/// The walk from period to period.
+/// The state of the period-by-period calculation.
 struct ScheduleCalculator<'a> {
     terms: &'a Terms,
     periods: usize,
     draws: &'a [ScheduledDraw],
     period_interest: PeriodInterest,
     owed: Owed,
-    /// How many draws have been made.
+    /// The number of draws made so far.
     draws_made: usize,
-    /// Interest that was borne and is not yet billed, over the bearing's denominator.
+    /// Accrued interest that has not been billed yet, as a numerator over the common denominator.
     unbilled: BigUint,
     billed: Money,
-    /// The level total, or the equal part of principal, once there is one.
+    /// The level instalment or the equal principal part, once it has been calculated.
     regular: Option<Money>,
 }
 
 impl<'a> ScheduleCalculator<'a> {
     fn new(terms: &'a Terms, spans: &[Span], draws: &'a [ScheduledDraw]) -> ScheduleCalculator<'a> {
-        // The draws add up to the principal, which is bounded.
+        // The draws add up to the principal, which is bounded, so the sum cannot overflow.
         let lent = Money::new(draws.iter().map(|draw| draw.financed().get()).sum());
         ScheduleCalculator {
             terms,
@@ -98,7 +100,7 @@ impl<'a> ScheduleCalculator<'a> {
         }
     }
 
-    /// Every instalment's principal and interest; `None` where a figure leaves 128 bits.
+    /// Returns the principal and interest of every instalment, or `None` if an amount overflows 128 bits.
     fn parts(mut self) -> Option<Vec<Part>> {
         (0..self.periods).map(|index| self.part(index)).collect()
     }
@@ -124,8 +126,8 @@ impl<'a> ScheduleCalculator<'a> {
         index.saturating_add(1) == self.periods
     }
 
-    /// The interest billed with an instalment: its own and what grace has kept back, rounded once. The last one of a
-    /// flat loan takes what is left of the whole.
+    /// Returns the interest billed with an instalment: its own plus any deferred by grace, rounded once. The
+    /// last instalment of a flat-rate loan takes the remainder of the total.
     fn bill(&mut self, index: usize, own_interest: BigUint) -> Option<Money> {
         self.unbilled += own_interest;
         let is_deferred = match self.terms.amortisation {
@@ -151,7 +153,8 @@ impl<'a> ScheduleCalculator<'a> {
         rounding.mode.divide_any(numerator, self.period_interest.denominator(), rounding.to)
     }
 
-    /// The principal part of an instalment whose own interest is `own`; never more than is owed is taken of it.
+    /// Returns the principal part of an instalment whose own interest is `own_interest`. The amount actually
+    /// taken is capped at the outstanding principal.
     fn principal(&mut self, index: usize, own_interest: &BigUint) -> Option<Money> {
         if self.is_last(index) {
             return Some(self.owed.current);
@@ -174,8 +177,8 @@ impl<'a> ScheduleCalculator<'a> {
                     Some(level) => level,
                     None => self.level(index, own_interest)?,
                 };
-                // A period that bears more than the level (a very long first one) pays its interest and no
-                // principal, and the level is solved again over the rest.
+                // If a period's interest exceeds the level instalment (a very long first period), it pays
+                // only its interest, and the level is solved again over the remaining periods.
                 let principal = level.checked_sub(self.rounded(own_interest)?);
                 self.regular = principal.map(|_| level);
                 Some(principal.unwrap_or(Money::ZERO))
@@ -204,7 +207,7 @@ impl<'a> ScheduleCalculator<'a> {
     }
 }
 
-/// Puts instalments, down payments and fees in order.
+/// Arranges instalments, down payments and fees into ordered rows.
 fn rows(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw], parts: &[Part]) -> Option<Schedule> {
     let mut builder = RowBuilder::new(draws);
     for (index, (span, part)) in spans.iter().zip(parts).enumerate() {
@@ -227,7 +230,7 @@ fn rows(terms: &Terms, spans: &[Span], draws: &[ScheduledDraw], parts: &[Part]) 
     builder.finish()
 }
 
-/// The rows as they grow.
+/// A builder for the rows of a schedule.
 struct RowBuilder<'a> {
     draws: &'a [ScheduledDraw],
     rows: Vec<Instalment>,
@@ -261,7 +264,8 @@ impl<'a> RowBuilder<'a> {
         Some(())
     }
 
-    /// Bills a fee with the first instalment due on or after its day, else with a row of its own day at the end.
+    /// Bills a fee with the first instalment due on or after its date, or otherwise in a separate row on that
+    /// date at the end.
     fn charge(&mut self, on: Day, amount: Money) -> Option<()> {
         let billed_with = |row: &&mut Instalment| match row.kind {
             RowKind::Instalment => row.due >= on,
@@ -283,7 +287,7 @@ impl<'a> RowBuilder<'a> {
         Some(())
     }
 
-    /// Numbers the rows and adds them up.
+    /// Numbers the rows and calculates the totals.
     fn finish(mut self) -> Option<Schedule> {
         let (mut total_interest, mut total) = (Money::ZERO, Money::ZERO);
         for (n, row) in (1_u32..).zip(&mut self.rows) {

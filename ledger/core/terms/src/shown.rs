@@ -1,8 +1,8 @@
-//! Figures as people read them: thousands apart, money with the decimals of its currency.
+//! Formats numbers for display, with thousands separators and the currency's decimal places.
 
 use crate::currency::Currency;
 
-/// `1234567` as `1,234,567`.
+/// Formats `1234567` as `1,234,567`.
 pub fn count(number: impl Into<u128>) -> String {
     grouped(&number.into().to_string())
 }
@@ -18,20 +18,20 @@ fn grouped(digits: &str) -> String {
     out
 }
 
-/// `1234.50` as `1,234.50`.
+/// Formats `1234.50` as `1,234.50`.
 pub fn decimal(text: &str) -> String {
     let (integer_part, fraction) = text.split_at(text.find('.').unwrap_or(text.len()));
     grouped(integer_part) + fraction
 }
 
-/// Minor units of a ledger's currency in major units, `-1,234.50`; the bare minor units where the ledger's number
-/// is no currency.
+/// Formats minor units of a ledger's currency in major units, such as `-1,234.50`. Uses minor units if the
+/// ledger number is not a currency.
 pub fn money(ledger: u32, minor: i128) -> String {
     let sign = if minor < 0 { "-" } else { "" };
     format!("{sign}{}", unsigned_money(ledger, minor.unsigned_abs()))
 }
 
-/// [`money`] of what is never negative.
+/// Formats an unsigned amount like [`money`].
 pub fn unsigned_money(ledger: u32, minor: u128) -> String {
     let decimals = usize::from(Currency::from_number(ledger).map_or(0, Currency::decimals));
     let digits = format!("{minor:0>width$}", width = decimals + 1);
@@ -39,13 +39,13 @@ pub fn unsigned_money(ledger: u32, minor: u128) -> String {
     if fraction.is_empty() { grouped(integer_part) } else { format!("{}.{fraction}", grouped(integer_part)) }
 }
 
-/// A ledger's currency, or its number.
+/// Returns a ledger's currency code, or its number if it has none.
 pub fn currency(ledger: u32) -> String {
     Currency::from_number(ledger)
         .map_or_else(|| format!("ledger {ledger}"), |currency| currency.code().to_owned())
 }
 
-/// `one` or `many`, as the count asks.
+/// Returns `one` if `count` is 1, otherwise `many`.
 pub fn plural(count: u64, one: &'static str, many: &'static str) -> &'static str {
     if count == 1 { one } else { many }
 }

@@ -1,7 +1,7 @@
-//! What was agreed: the terms of a loan, and whether they can be kept.
+//! The terms of a loan and their validation.
 //!
-//! Refusals answer with the first status that applies, in the order of [`TermsStatus`]. Every figure is
-//! exact: money in minor units, rates as fractions of a per cent, days as day numbers.
+//! Invalid terms are rejected with the first applicable status, in the order of [`TermsStatus`]. Every value
+//! is exact: money is in minor units, rates are fractions of a percent, and dates are day numbers.
 
 use crate::day::{Day, Period};
 use crate::day_count::DayCount;
@@ -9,158 +9,160 @@ use crate::money::Money;
 use crate::rate::{Percent, Rate};
 use crate::rounding::Rounding;
 
-/// The most instalments of a loan: a hundred years of months.
+/// The maximum number of instalments of a loan: 100 years of monthly instalments.
 pub const PERIODS_MAX: u16 = 1_200;
-/// The most draws of a loan.
+/// The maximum number of draws on a loan.
 pub const DRAWS_MAX: usize = 360;
-/// The most fees in a schedule.
+/// The maximum number of fees in a schedule.
 pub const FEES_MAX: usize = 10_000;
 
 named! {
-    /// How the principal comes back.
+    /// How the principal is repaid.
     Amortisation {
-        /// Principal + interest are the same in every instalment (annuity).
+        /// Principal plus interest is the same in every instalment (annuity).
         EqualInstalment = 1, "equal_instalment";
         /// The principal part is the same in every instalment.
         EqualPrincipal = 2, "equal_principal";
-        /// Interest in every instalment, all principal in the last.
+        /// Every instalment pays interest, and the last repays all principal.
         InterestOnly = 3, "interest_only";
-        /// One instalment at the end of the term, with all principal and all interest.
+        /// A single instalment at the end of the term pays all principal and interest.
         Bullet = 4, "bullet";
     }
 }
 
 named! {
-    /// What interest is reckoned on.
+    /// The balance on which interest is calculated.
     InterestMethod {
-        /// On the principal still owed.
+        /// The outstanding principal.
         Declining = 1, "declining";
-        /// On the first principal over the whole term, spread evenly over the instalments.
+        /// The original principal over the entire term, spread evenly over the instalments.
         Flat = 2, "flat";
     }
 }
 
 named! {
-    /// How much interest a period bears.
+    /// How interest accrues over a period.
     Accrual {
-        /// By its days, as the day count says.
+        /// By the number of days, according to the day count convention.
         Daily = 1, "daily";
-        /// The annual rate / periods a year (12 months, 52 weeks, 365 days), however many days it has.
+        /// The annual rate divided by the periods per year (12 months, 52 weeks, 365 days), regardless of the
+        /// period's length in days.
         PerPeriod = 2, "per_period";
     }
 }
 
 named! {
-    /// What flat interest is reckoned on where there is a down payment.
+    /// The base for flat interest if there is a down payment.
     FlatBase {
-        /// What is left after the down payment.
+        /// The amount remaining after the down payment.
         Financed = 1, "financed";
-        /// What was drawn, down payment included.
+        /// The amount drawn, including the down payment.
         Drawn = 2, "drawn";
     }
 }
 
 named! {
-    /// How a draw after the first comes back.
+    /// How draws after the first are repaid.
     LaterDraws {
         /// Spread over the instalments due after it.
         RemainingTerm = 1, "remaining_term";
-        /// Spread over the whole term: the instalments are those of all draws together from the first on, as far
-        /// as anything is owed, and the last takes the rest.
+        /// Spread over the entire term. The instalments are calculated as if all draws had been made at the
+        /// start, each is capped at the outstanding amount, and the last takes the remainder.
         WholeTerm = 2, "whole_term";
     }
 }
 
-/// When instalments fall due.
+/// The due dates of the instalments.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub enum Timing {
-    /// `periods` instalments, each a period after the one before, reckoned from the anchor.
+    /// `periods` instalments at regular intervals, calculated from the anchor date.
     Regular {
-        /// How many instalments, 1 to [`PERIODS_MAX`].
+        /// The number of instalments, from 1 to [`PERIODS_MAX`].
         periods: u16,
-        /// The distance between them.
+        /// The interval between instalments.
         period: Period,
-        /// The first due day, where it is not one period after `disbursed_on`; then it is the anchor.
+        /// The first due date, if it is not one period after `disbursed_on`. It then becomes the anchor date.
         first_due_on: Option<Day>,
     },
-    /// These days, rising.
+    /// Explicit due dates in ascending order.
     Dates {
-        /// The due days.
+        /// The due dates.
         due_dates: Vec<Day>,
-        /// The period they stand for, if it is to be charged per period.
+        /// The nominal period between them, if interest is charged per period.
         period: Option<Period>,
     },
 }
 
-/// How many instalments go without principal, without a bill for interest, and without interest, each counted from
-/// the first instalment.
+/// The grace periods for principal, for billing interest, and for accruing interest, each counted from the
+/// first instalment.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Debug)]
 pub struct Grace {
-    /// The first so many instalments have no principal.
+    /// The number of initial instalments that repay no principal.
     pub principal: u16,
-    /// The interest of the first so many periods is billed with the instalment after them.
+    /// The number of initial periods whose interest is billed with the instalment that follows them.
     pub interest: u16,
-    /// The first so many periods bear no interest.
+    /// The number of initial periods that accrue no interest.
     pub interest_free: u16,
 }
 
-/// Money paid out to the borrower.
+/// A disbursement to the borrower.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Draw {
-    /// The day; it bears interest from this day on.
+    /// The date of the draw, from which it accrues interest.
     pub on: Day,
-    /// How much.
+    /// The amount drawn.
     pub amount: Money,
 }
 
-/// A fee, billed with the first instalment due on or after its day; after the last, in a row of its own.
+/// A fee. It is billed with the first instalment due on or after its date, or in a separate row if it falls
+/// after the last one.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Fee {
-    /// The day.
+    /// The date of the fee.
     pub on: Day,
-    /// How much.
+    /// The amount of the fee.
     pub amount: Money,
 }
 
 /// The terms of one loan.
 ///
-/// [`Terms::check`] says whether they can be kept; [`crate::schedule()`] says what they come to.
+/// [`Terms::check`] validates them, and [`crate::schedule()`] calculates their schedule.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Terms {
-    /// All that is lent: the sum of the draws.
+    /// The total amount lent: the sum of the draws.
     pub principal: Money,
-    /// The rate.
+    /// The interest rate.
     pub rate: Rate,
-    /// When instalments fall due.
+    /// The due dates of the instalments.
     pub timing: Timing,
-    /// How the principal comes back.
+    /// How the principal is repaid.
     pub amortisation: Amortisation,
-    /// What interest is reckoned on.
+    /// The balance on which interest is calculated.
     pub interest: InterestMethod,
-    /// How much interest a period bears.
+    /// How interest accrues over a period.
     pub accrual: Accrual,
-    /// How days become a fraction of a year.
+    /// The day count convention, which converts days to a fraction of a year.
     pub day_count: DayCount,
-    /// The day of the first draw: interest runs from it, due days are reckoned from it.
+    /// The date of the first draw. Interest accrues from it, and due dates are calculated from it.
     pub disbursed_on: Day,
-    /// How money is rounded.
+    /// How amounts are rounded.
     pub rounding: Rounding,
-    /// The share of each draw that is paid back on its day, if any.
+    /// The share of each draw that is repaid on the day of the draw, if any.
     pub down_payment: Option<Percent>,
-    /// What flat interest is reckoned on.
+    /// The base for flat interest.
     pub flat_base: FlatBase,
-    /// Grace.
+    /// The grace periods.
     pub grace: Grace,
-    /// The draws, if there are several; empty means one, of the principal, on `disbursed_on`.
+    /// The draws, if there are several. Empty means a single draw of the principal on `disbursed_on`.
     pub disbursements: Vec<Draw>,
-    /// How later draws come back.
+    /// How later draws are repaid.
     pub later_draws: LaterDraws,
-    /// Fees.
+    /// The fees.
     pub fees: Vec<Fee>,
 }
 
 impl Terms {
-    /// The draws, in order of their days; one of the whole principal where none are listed.
+    /// Returns the draws in date order, or a single draw of the entire principal if none is listed.
     pub fn draws(&self) -> Vec<Draw> {
         if self.disbursements.is_empty() {
             return vec![Draw { on: self.disbursed_on, amount: self.principal }];
@@ -172,8 +174,8 @@ impl Terms {
 }
 
 named! {
-    /// Why terms cannot be kept, in checking order; the first that applies is the answer. The numbers are for
-    /// ever and step by ten, so that a later rule can stand in its place.
+    /// Reasons why terms are invalid, in validation order. The first that applies is returned. The numbers
+    /// never change and are spaced by ten, so that later rules can be inserted in order.
     #[allow(missing_docs, reason = "each name says its rule in words; `help` says what to do")]
     TermsStatus: u16, field, help {
         PrincipalMustNotBeZero = 10, "principal_must_not_be_zero", "principal", "lend something";
@@ -213,7 +215,7 @@ named! {
 }
 
 impl TermsStatus {
-    /// The name of [`Self::help`] in the first release.
+    /// An alias of [`Self::help`], under its name in the first release.
     #[doc(hidden)]
     pub const fn mend(self) -> &'static str {
         self.help()

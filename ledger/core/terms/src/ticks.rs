@@ -1,12 +1,13 @@
-//! Interest day by day within a period: what a unit of principal bears for each tick of a clock.
+//! Daily interest within a period, expressed as the interest on one unit of principal per tick of a clock.
 //!
-//! Within one period every day bears alike, but for act/act, where days of leap years bear a little less. So the days
-//! are counted by one of two clocks, and interest over any stretch is `rate x (ticks at its end - ticks at its start)`.
-//! Sums of `principal` and of `principal x ticks at the start` then tell the interest of any number of loans on any day,
-//! exactly, without looking at one of them.
+//! Within a period every day accrues the same interest, except under act/act, where days in leap years accrue
+//! slightly less. Days are therefore counted by one of two clocks, and the interest over any interval is
+//! `rate x (ticks at its end - ticks at its start)`. The sums of `principal` and of
+//! `principal x ticks at the start` then give the exact interest of any number of loans on any day, without
+//! visiting any loan.
 //!
-//! **Invariant.** From one day of a period to a later one, ticks times the rate are [`Accruing::factor`]. Tested in
-//! `tests/rules.rs`.
+//! **Invariant.** Between any two days of a period, ticks times the rate equals [`Accruing::factor`]. This is
+//! tested in `tests/rules.rs`.
 
 use crate::day::{Day, is_leap_year};
 use crate::day_count::DayCount;
@@ -16,20 +17,21 @@ use crate::rate::RateBasis;
 use crate::terms::Accrual;
 
 named! {
-    /// By what days are counted.
+    /// The way in which days are counted as ticks.
     Clock {
-        /// Each day is one.
+        /// Each day is one tick.
         Days = 1, "days";
-        /// A day of a common year is 366, of a leap year 365: over 365 x 366, each is its share of its year.
+        /// A day is 366 ticks in a common year and 365 in a leap year. Divided by 365 x 366, this gives the
+        /// day's share of its year.
         DaysOfYears = 2, "days_of_years";
     }
 }
 
-/// Days of common and of leap years over one denominator.
+/// The common denominator for days of common years and leap years.
 pub(crate) const DAYS_OF_YEARS: u128 = 365 * 366;
 
 impl Clock {
-    /// What the clock shows when a day begins.
+    /// Returns the tick count at the start of a day.
     pub fn at(self, day: Day) -> i64 {
         let days = i64::from(day.number());
         match self {
@@ -44,26 +46,26 @@ impl Clock {
     }
 }
 
-/// How many leap years lie before a year, from the year one on.
+/// Returns the number of leap years before `year`, counting from year 1.
 fn leap_years_before(year: i32) -> i64 {
     let past = i64::from(year) - 1;
     past.div_euclid(4) - past.div_euclid(100) + past.div_euclid(400)
 }
 
-/// What a unit of principal bears for each tick: `numerator / denominator`, in lowest terms, so that what bears alike
-/// is one.
+/// The interest on one unit of principal per tick: `numerator / denominator`. It is in lowest terms, so that
+/// equal rates compare equal.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct TickRate {
     /// The numerator.
     pub numerator: u128,
-    /// The denominator, at least one.
+    /// The denominator, which is at least 1.
     pub denominator: u128,
-    /// What ticks.
+    /// The clock that counts the ticks.
     pub clock: Clock,
 }
 
 impl TickRate {
-    /// A fraction in lowest terms over so many ticks.
+    /// Divides a fraction in lowest terms by a number of ticks.
     pub(crate) fn per_tick(numerator: u128, denominator: u128, ticks: u128, clock: Clock) -> TickRate {
         let common = gcd(ticks, numerator);
         // Denominators are below 2^110, and a period has fewer than 2^17 ticks.
@@ -74,14 +76,14 @@ impl TickRate {
         }
     }
 
-    /// What bears interest that is fixed at the outset, over so many days.
+    /// Returns the rate for spreading interest that is fixed in advance over `days` days.
     pub fn of_days(days: u64) -> TickRate {
         TickRate { numerator: 1, denominator: u128::from(days.max(1)), clock: Clock::Days }
     }
 }
 
 impl Accruing {
-    /// What each tick within a period bears.
+    /// Returns the interest rate per tick within a period.
     pub fn tick_rate(&self, span: &Span) -> TickRate {
         let is_charged_per_period = self.accrual == Accrual::PerPeriod && span.charged.is_some();
         if self.day_count == DayCount::ActualActual && self.rate.basis == RateBasis::Annual && !is_charged_per_period {

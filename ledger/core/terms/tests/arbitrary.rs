@@ -1,4 +1,4 @@
-//! Terms from anywhere: whatever is sent, the answer is a schedule that adds up or a status, never a panic.
+//! Arbitrary terms: any input produces either a schedule that adds up or a status, and never a panic.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -129,7 +129,7 @@ proptest! {
     }
 }
 
-/// Enough of the wild terms can be kept, so that the test above says something.
+/// Checks that enough of the arbitrary terms are valid for the test above to be meaningful.
 #[test]
 fn some_arbitrary_terms_are_valid() {
     let mut runner = proptest::test_runner::TestRunner::deterministic();

@@ -1,4 +1,4 @@
-//! The contract of `fen schedule`, sentence by sentence, as it is read here.
+//! Tests of the `fen schedule` contract as interpreted here, sentence by sentence.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -10,7 +10,8 @@ use fen_terms::{
     PeriodUnit, Rate, RoundingMode, Terms, Timing, schedule,
 };
 
-/// 1,200 at 12 % in `periods` months from 1 January 2024, charged one twelfth of the year's interest a month.
+/// A loan of 1,200 at 12 % over `periods` months from 1 January 2024, charged one twelfth of the annual
+/// interest each month.
 fn monthly_loan(periods: u16) -> Terms {
     Terms { accrual: Accrual::PerPeriod, ..loan("1200.00", "12", periods, "2024-01-01") }
 }
@@ -32,7 +33,7 @@ fn level_instalment_reflects_the_days_in_each_period() {
 
 #[test]
 fn first_period_with_interest_above_the_level_pays_no_principal() {
-    // Two years to the first due day at 60 % a year: 1,200 of interest on 1,000.
+    // Two years to the first due date at 60 % a year: 1,200 of interest on 1,000.
     let timing = Timing::Regular { periods: 3, period: MONTH, first_due_on: Some(day("2025-01-01")) };
     let terms = Terms { timing, ..loan("1000.00", "60", 3, "2023-01-02") };
     let rows = schedule(&terms).unwrap().instalments;
@@ -59,7 +60,7 @@ fn instalment_to_rounds_level_totals_only() {
 fn rounding_unit_applies_to_interest_principal_and_level() {
     let unit = rounding(RoundingMode::Up, "1.00", None);
     let terms = Terms { rounding: unit, ..loan("1000.00", "36.5", 2, "2024-01-01") };
-    // The level 522.87 goes up to 523, the second interest 14.732 to 15.
+    // The level instalment of 522.87 rounds up to 523, and the second interest of 14.732 to 15.
     expect(&terms, &[("492.00", "31.00", "508.00"), ("508.00", "15.00", "0.00")]);
     let equal = Terms { amortisation: Amortisation::EqualPrincipal, rounding: unit, ..monthly_loan(7) };
     assert_eq!(schedule(&equal).unwrap().instalments[0].principal, money("172.00"));
@@ -132,7 +133,7 @@ fn daily_rate_depends_only_on_the_number_of_days() {
     }
 }
 
-// "`first_due_on` re-anchors them, and a longer or shorter first period bears the day count's share."
+// "`first_due_on` re-anchors them, and a longer or shorter first period accrues the day count's share."
 
 #[test]
 fn odd_first_period_accrues_by_day_count() {
@@ -145,17 +146,17 @@ fn odd_first_period_accrues_by_day_count() {
         ..loan("1000.00", "36.5", 2, "2023-01-01")
     };
     let first_interest = |terms: &Terms| interests(&schedule(terms).unwrap());
-    // 45 days, then 28; per period: 45 days' share, then a twelfth.
+    // 45 days, then 28. Per period: the share of 45 days, then one twelfth.
     let daily = odd("2023-02-15", DayCount::Actual365, Accrual::Daily);
     assert_eq!(first_interest(&daily), ["45.00", "28.00"]);
     let per_period = odd("2023-02-15", DayCount::Actual365, Accrual::PerPeriod);
     assert_eq!(first_interest(&per_period), ["45.00", "30.42"]);
     let shorter = odd("2023-01-11", DayCount::Actual365, Accrual::PerPeriod);
     assert_eq!(first_interest(&shorter), ["10.00", "30.42"]);
-    // A month of 30 and 14 of the 28 days of the next: 45 days of 360.
+    // One 30-day month plus 14 of the next month's 28 days: 45 days out of 360.
     let thirty = odd("2023-02-15", DayCount::Thirty360, Accrual::Daily);
     assert_eq!(first_interest(&thirty), ["45.62", "30.42"]);
-    // One month is no odd period, however it is stated.
+    // Exactly one month is not an odd period, however it is specified.
     let explicit = odd("2023-02-01", DayCount::Actual365, Accrual::PerPeriod);
     assert_eq!(first_interest(&explicit), ["30.42", "30.42"]);
 }
@@ -179,8 +180,8 @@ fn listed_dates_with_a_monthly_period_accrue_as_months() {
     assert_eq!(interests(&schedule(&terms).unwrap()), ["12.00", "12.00", "12.00"]);
 }
 
-// "A down payment is a row of its own on its draw's day, not counted in `periods`, bearing no interest; `flat_base` says
-// what flat interest is reckoned on."
+// "A down payment is a separate row on the date of its draw, is not counted in `periods`, and accrues no
+// interest; `flat_base` sets the base for flat interest."
 
 #[test]
 fn down_payment_accrues_no_interest() {
@@ -209,7 +210,8 @@ fn flat_interest_uses_the_financed_or_drawn_amount() {
 
 #[test]
 fn daily_flat_interest_follows_the_days_in_each_period() {
-    // 0.1 % a day on 1,000 over 31, 29 and 31 days, whatever was paid back; the level is a third of 1,091.
+    // 0.1 % a day on 1,000 over 31, 29 and 31 days, regardless of repayments. The level instalment is a third
+    // of 1,091.
     let terms = Terms { interest: InterestMethod::Flat, ..loan("1000.00", "36.5", 3, "2024-01-01") };
     expect(
         &terms,
@@ -221,7 +223,7 @@ fn daily_flat_interest_follows_the_days_in_each_period() {
 
 #[test]
 fn last_instalment_takes_the_remainder_of_flat_interest() {
-    // 10 % a year on 100 are 2.50 in three months: twice 0.83, and what is left of it.
+    // 10 % a year on 100 is 2.50 over three months: 0.83 twice, then the remainder.
     let terms = Terms {
         interest: InterestMethod::Flat,
         amortisation: Amortisation::EqualPrincipal,
@@ -262,7 +264,8 @@ fn level_instalment_accounts_for_interest_free_periods() {
 
 #[test]
 fn grace_periods_combine() {
-    // No principal in the first two, no bill for interest in the first, and that one bears none anyway.
+    // The first two instalments have no principal. Interest is not billed in the first, which is
+    // interest-free anyway.
     let grace = Grace { principal: 2, interest: 2, interest_free: 1 };
     expect(
         &Terms { grace, ..monthly_loan(4) },
@@ -285,7 +288,8 @@ fn grace_periods_combine() {
     );
 }
 
-// Amortisation: interest in every instalment and all principal in the last; or one instalment with everything.
+// Amortisation: interest in every instalment and all principal in the last, or a single instalment that pays
+// everything.
 
 #[test]
 fn interest_only_and_bullet() {
@@ -367,9 +371,9 @@ fn mid_period_draw_accrues_pro_rata() {
         ..loan("2000.00", "36.5", 1, "2024-01-01")
     };
     let interest = |accrual, day_count| interests(&schedule(&terms(accrual, day_count)).unwrap());
-    // 31 days of the first and 21 of the second.
+    // 31 days on the first draw and 21 on the second.
     assert_eq!(interest(Accrual::Daily, DayCount::Actual365), ["52.00"]);
-    // A twelfth of the year on the first, and 21/31 of it on the second.
+    // One twelfth of the year on the first draw, and 21/31 of that on the second.
     assert_eq!(interest(Accrual::PerPeriod, DayCount::Actual365), ["51.02"]);
     assert_eq!(interest(Accrual::Daily, DayCount::Thirty360), ["51.02"]);
 }
@@ -390,7 +394,8 @@ fn flat_interest_on_a_later_draw_starts_on_its_date() {
             ("450.00", "12.00", "0.00"),
         ],
     );
-    // Within a period it bears its share of that one: 6.00 x 16/31 for the rest of March. The level is half of 921.10.
+    // A draw within a period accrues its share of that period: 6.00 x 16/31 for the rest of March. The level
+    // instalment is half of 921.10.
     let within =
         Terms { disbursements: draws(&[("2024-01-01", "600.00"), ("2024-03-16", "600.00")]), ..terms };
     expect(
@@ -404,7 +409,8 @@ fn flat_interest_on_a_later_draw_starts_on_its_date() {
     );
 }
 
-// Fees are billed with the first instalment due on or after their day, after the last in a row of their own.
+// Fees are billed with the first instalment due on or after their date, or in a separate row after the last
+// instalment.
 
 #[test]
 fn fees_are_billed_with_the_next_instalment() {
@@ -438,6 +444,6 @@ fn odd_first_period_with_weekly_instalments() {
     let fortnights = Period { unit: PeriodUnit::Week, every: 2 };
     let timing = Timing::Regular { periods: 2, period: fortnights, first_due_on: Some(day("2024-01-11")) };
     let terms = Terms { timing, amortisation: Amortisation::InterestOnly, ..monthly_loan(2) };
-    // Ten days of 365, then 2/52 of the year.
+    // Ten days out of 365, then 2/52 of the year.
     assert_eq!(interests(&schedule(&terms).unwrap()), ["3.95", "5.54"]);
 }

@@ -1,4 +1,4 @@
-//! The fast way and the exact way say the same, wherever the fast way says anything.
+//! The fast path agrees with the exact path whenever it returns a result.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -37,7 +37,7 @@ proptest! {
     }
 }
 
-/// How many of `cases` random plain terms the fast way answers.
+/// Measures how many of `cases` random plain terms the fast path handles.
 #[test]
 fn fast_path_handles_most_plain_terms() {
     let mut runner = proptest::test_runner::TestRunner::deterministic();
@@ -51,7 +51,7 @@ fn fast_path_handles_most_plain_terms() {
 
 #[test]
 fn rounding_tie_falls_back_to_the_exact_path() {
-    // 0.03 in two parts without interest: 0.015 is a tie, and no bound can tell.
+    // 0.03 in two interest-free parts: 0.015 is a rounding tie, which no error bound can resolve.
     let tie = loan("0.03", "0", 2, "2024-01-01");
     assert_eq!(tie.rounding.mode, RoundingMode::HalfEven);
     assert_eq!(fast(&tie), None);

@@ -1,8 +1,10 @@
-//! Schedules that others have published: product sheets, open-source engines, textbooks. Only their figures are here.
+//! Schedules published by third parties: product sheets, open-source engines and textbooks. Only their
+//! numbers are reproduced here.
 //!
-//! Where an engine differs from the contract, the contract stands. Known of Fineract: it moves a level by a cent to bring the
-//! last instalment nearer to it; in act/act it counts the night to 1 January as the new year's; its cumulative loans round
-//! the two parts of a flat instalment each by itself, and solve the level anew after every repayment.
+//! If an engine differs from the contract, the contract prevails. Known differences in Fineract: it adjusts
+//! the level instalment by a cent to bring the last instalment closer to it; under act/act it assigns the
+//! night before 1 January to the new year; and its cumulative loans round the two parts of a flat instalment
+//! separately and solve the level again after every repayment.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -48,7 +50,8 @@ fn microloan_interest_follows_the_days_in_each_period() {
     assert_eq!(interests(&rows), ["38.75", "30.00", "23.25", "15.50", "7.50"]);
 }
 
-/// A loan of Apache Fineract's progressive schedule tests: 9.4822 % a year, six months from 1 January 2024.
+/// A loan from Apache Fineract's progressive schedule tests: 9.4822 % a year over six months from 1 January
+/// 2024.
 fn six_months(day_count: DayCount) -> Terms {
     Terms { day_count, ..loan("100.00", "9.4822", 6, "2024-01-01") }
 }
@@ -220,7 +223,7 @@ fn fineract_draws_and_down_payments_on_a_due_day_with_a_fee_on_the_first() {
         fees: fees(&[("2023-09-01", "50.00")]),
         ..loan("1480.00", "0", 3, "2023-09-01")
     };
-    // The draws of 1 October are counted in what is outstanding after that day's instalment.
+    // The draws of 1 October are included in the outstanding amount after that day's instalment.
     assert_eq!(
         lines(&terms),
         [
@@ -254,7 +257,8 @@ fn fineract_two_draws_on_the_first_day() {
     );
 }
 
-/// Expects `principal interest` of every row; a row of several like `n x principal interest` stands for n rows.
+/// Asserts the `principal interest` of every row. A line of the form `n x principal interest` represents n
+/// identical rows.
 fn expect_rows(terms: &Terms, expected: &str) {
     let actual: Vec<String> = common::parts(terms)
         .iter()
@@ -361,7 +365,8 @@ fn fineract_flat_interest_in_whole_instalments() {
         "17 x 278.00 50.00
          274.00 50.00",
     );
-    // 1,250 at 15 % over four months: 15.625 a month, half to even, and the last takes the rest of 62.50.
+    // 1,250 at 15 % over four months: 15.625 a month, rounded half to even, and the last instalment takes the
+    // remainder of 62.50.
     let four = Terms {
         interest: InterestMethod::Flat,
         accrual: Accrual::PerPeriod,
@@ -498,7 +503,7 @@ fn fineract_four_weeks_accrued_per_period() {
     );
 }
 
-/// numpy-financial's `pmt`, rolled forward in decimals: `check/annuity.py`.
+/// Compares with numpy-financial's `pmt`, rolled forward in decimal arithmetic by `check/annuity.py`.
 #[test]
 fn matches_numpy_financial() {
     for (principal, annual, periods, every, first, last, total_interest) in [
@@ -524,7 +529,8 @@ fn matches_numpy_financial() {
     }
 }
 
-/// The level of a thirty-year mortgage, rounded up as lenders do, by the Python package mortgagemath.
+/// Compares with the Python package mortgagemath: the level instalment of a 30-year mortgage, rounded up as
+/// lenders do.
 #[test]
 fn matches_mortgagemath() {
     let terms = Terms {
@@ -539,8 +545,9 @@ fn matches_mortgagemath() {
 
 #[test]
 fn fineract_level_instalments_after_a_down_payment() {
-    // 100, a quarter of it paid down, five level instalments in months of 30 days. (At 12.3 % that engine moves the
-    // level by a cent, from 15.46 to 15.47, to bring the last instalment nearer to it; here it is rounded once.)
+    // A loan of 100 with a 25 % down payment and five level instalments in 30-day months. At 12.3 %, Fineract
+    // adjusts the level by a cent, from 15.46 to 15.47, to bring the last instalment closer to it. Fen rounds
+    // it once.
     let terms = Terms {
         down_payment: Percent::new(25, 1),
         day_count: DayCount::Thirty360,
@@ -633,7 +640,8 @@ fn fineract_level_instalments_by_the_day_over_six_months() {
 
 #[test]
 fn fineract_a_first_period_of_seventeen_days() {
-    // The level answers to the short first period; 17 days of a month of 31 count 30 x 17/31.
+    // The level instalment accounts for the short first period. 17 days of a 31-day month count as 30 x
+    // 17/31.
     let terms = Terms {
         timing: Timing::Regular { periods: 6, period: MONTH, first_due_on: Some(day("2024-02-01")) },
         day_count: DayCount::Thirty360,

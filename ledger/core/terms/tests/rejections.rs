@@ -1,4 +1,5 @@
-//! Every refusal, in checking order: terms with all faults from one status on answer with that status.
+//! Tests every rejection in validation order: terms with all violations from one status onwards are rejected
+//! with that status.
 
 use crate::common;
 
@@ -8,14 +9,15 @@ use fen_terms::{
     PeriodUnit, Rate, Terms, TermsStatus, Timing, schedule,
 };
 
-/// One fault: the status it should answer with, and how to bring it about.
+/// A violation: the expected status and a function that causes it.
 type Violation = (TermsStatus, fn(&mut Terms));
 
 fn regular(terms: &mut Terms, periods: u16, period: Period, first_due_on: Option<Day>) {
     terms.timing = Timing::Regular { periods, period, first_due_on };
 }
 
-/// In the order of the statuses. Faults of one field hide each other, so each is tried with all that come after it.
+/// In status order. Violations in the same field mask each other, so each is tested together with all later
+/// ones.
 const VIOLATIONS: &[Violation] = &[
     (TermsStatus::PrincipalMustNotBeZero, |terms| terms.principal = Money::ZERO),
     (TermsStatus::PrincipalTooLarge, |terms| terms.principal = Money::new(Money::PRINCIPAL_MAX.get() + 1)),
@@ -63,7 +65,7 @@ const VIOLATIONS: &[Violation] = &[
 fn each_rejection_takes_precedence_over_later_ones() {
     for (index, (status, _)) in VIOLATIONS.iter().enumerate() {
         let mut terms = loan("1000.00", "12", 3, "2024-01-01");
-        // Later faults first, so that of several in one field the earliest stands.
+        // Apply later violations first, so that the earliest of several in one field takes effect.
         for (_, apply) in VIOLATIONS[index..].iter().rev() {
             apply(&mut terms);
         }
@@ -84,7 +86,7 @@ fn each_rejection_occurs_in_isolation() {
 fn statuses_are_ordered_and_have_field_and_help() {
     assert!(TermsStatus::ALL.is_sorted_by_key(|status| status.number()));
     let listed: Vec<TermsStatus> = VIOLATIONS.iter().map(|(status, _)| *status).collect();
-    // Only the last has no test of its own: it guards sums that the limits keep in range.
+    // Only the last status has no test. It guards sums that the limits already keep in range.
     assert_eq!(TermsStatus::ALL.strip_suffix(&[TermsStatus::AmountTooLarge]), Some(&listed[..]));
     assert!(TermsStatus::ALL.iter().all(|status| !status.field().is_empty() && !status.help().is_empty()));
 }

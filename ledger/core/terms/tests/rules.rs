@@ -1,4 +1,4 @@
-//! What holds for every schedule, over random terms.
+//! Properties of every schedule, tested with random terms.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -21,12 +21,13 @@ fn instalments(schedule: &Schedule) -> Vec<Instalment> {
     schedule.instalments.iter().copied().filter(|row| row.kind == RowKind::Instalment).collect()
 }
 
-/// The figures of each row, without its day.
+/// Returns the amounts of each row, without its date.
 fn amounts(schedule: &Schedule) -> Vec<(Money, Money, Money, Money)> {
     schedule.instalments.iter().map(|row| (row.principal, row.interest, row.fees, row.outstanding)).collect()
 }
 
-/// The exact level, found another way: what is owed is kept as `constant - factor x A` and set to zero at the end.
+/// Calculates the exact level instalment independently: the outstanding amount is tracked as
+/// `constant - factor x A` and set to zero at the end.
 fn level_by_substitution(principal: Money, factors: &[Factor]) -> BigRational {
     let one = BigRational::from_integer(1.into());
     let mut constant = BigRational::from_integer(BigInt::from(principal.get()));
@@ -85,7 +86,8 @@ proptest! {
             spans.iter().map(|span| terms.accruing().factor(span, span.from, span.due)).collect();
         let exact = level_by_substitution(terms.principal, &factors);
         let level = terms.rounding.mode.round(&exact, terms.rounding.instalment_unit()).unwrap();
-        // Where a period bears more than the level, it pays interest only and a new level follows.
+        // If a period's interest exceeds the level instalment, it pays interest only and a new level applies
+        // afterwards.
         let level_rows = rows[..rows.len() - 1].iter().take_while(|row| row.interest <= level);
         for row in level_rows {
             prop_assert!(row.total == level || row.outstanding.is_zero());
@@ -126,7 +128,8 @@ proptest! {
 
     #[test]
     fn listed_due_dates_give_the_same_schedule(terms in plain_terms()) {
-        // Periods of days and weeks count 30 days a month only once nobody says what they are.
+        // Daily and weekly periods switch to 30-day months once their unit is no longer specified, so those
+        // day counts are excluded.
         prop_assume!(terms.accrual == Accrual::Daily && !terms.day_count.counts_months());
         let mut listed = terms.clone();
         list_due_days(&mut listed);
@@ -194,7 +197,8 @@ proptest! {
         prop_assume!(terms.disbursements.is_empty() && terms.interest == InterestMethod::Flat);
         let spread = |later_draws| schedule(&Terms { later_draws, ..terms.clone() }).unwrap();
         let (remaining, whole) = (spread(LaterDraws::RemainingTerm), spread(LaterDraws::WholeTerm));
-        // Where a level that is rounded down does not pay a period's interest, the remaining term solves it again.
+        // If a rounded-down level instalment does not cover a period's interest, the remaining-term method
+        // solves it again.
         let solved_again = remaining.instalments.iter().any(|row| row.principal.is_zero() && !row.outstanding.is_zero());
         prop_assert!(remaining == whole || solved_again);
     }

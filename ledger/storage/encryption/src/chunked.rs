@@ -1,10 +1,12 @@
-//! A file in pieces, each encrypted by itself, so that it is written and read without all of it being in memory.
+//! Chunked file encryption. Each chunk is encrypted separately, so a file can be written and read without
+//! holding all of it in memory.
 //!
 //! ```text
 //! "FENPARTS", 16 bytes that are this file's alone, then pieces of 64 KiB as `keys` seals them; the last one is shorter, or empty
 //! ```
-//! **Invariants.** A piece opens in its own place of its own file only, and the last one as the last: what was cut off, exchanged or put
-//! together from two files is refused. Plain files are read, too: what a file is, its beginning says.
+//! **Invariants.** A chunk decrypts only at its own position in its own file, and the last chunk only as the
+//! last. A file that was truncated, reordered or spliced from two files is rejected. Plaintext files can be
+//! read too; the first bytes identify the format.
 
 use crate::keys::{Keys, SEAL_OVERHEAD_BYTES};
 use ring::rand::{SecureRandom as _, SystemRandom};
@@ -17,19 +19,19 @@ use std::sync::{Arc, Mutex, PoisonError};
 const MAGIC: &[u8; 8] = b"FENPARTS";
 const FILE_ID_BYTES: usize = 16;
 const HEADER_BYTES: u64 = (MAGIC.len() + FILE_ID_BYTES) as u64;
-/// What a piece holds.
+/// The plaintext size of a chunk.
 const CHUNK_BYTES: usize = 64 << 10;
 const SEALED_CHUNK_BYTES: u64 = CHUNK_BYTES as u64 + SEAL_OVERHEAD_BYTES;
 
 type FileId = [u8; FILE_ID_BYTES];
 
-/// Under which name a piece is sealed.
+/// Returns the name under which a chunk is sealed.
 fn chunk_name(file_id: &FileId, number: u64, is_last: bool) -> String {
     let file_id = u128::from_be_bytes(*file_id);
     format!("{file_id:032x} {number}{}", if is_last { " last" } else { "" })
 }
 
-/// Writes a file from its beginning to its end.
+/// Writes an encrypted file sequentially.
 pub struct EncryptedWriter<W: Write> {
     inner: W,
     keys: Arc<Keys>,
@@ -39,10 +41,10 @@ pub struct EncryptedWriter<W: Write> {
 }
 
 impl<W: Write> EncryptedWriter<W> {
-    /// A new file, under the first of the keys.
+    /// Starts a new file, encrypted with the first key.
     ///
     /// # Errors
-    /// It cannot be written.
+    /// Returns an error if the header cannot be written.
     pub fn new(mut inner: W, keys: Arc<Keys>) -> io::Result<Self> {
         let mut file_id = [0; FILE_ID_BYTES];
         SystemRandom::new().fill(&mut file_id).map_err(|_| io::Error::other("the system has no randomness"))?;
@@ -60,10 +62,10 @@ impl<W: Write> EncryptedWriter<W> {
         Ok(())
     }
 
-    /// Ends the file; without it, it cannot be read.
+    /// Writes the last chunk. Without this call, the file cannot be read.
     ///
     /// # Errors
-    /// It cannot be written.
+    /// Returns an error if the chunk cannot be written.
     pub fn finish(mut self) -> io::Result<W> {
         self.seal(true)?;
         self.inner.flush()?;
@@ -73,7 +75,7 @@ impl<W: Write> EncryptedWriter<W> {
 
 impl<W: Write> Write for EncryptedWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        // A full piece waits for more: it may be the last one.
+        // A full chunk is buffered until more data arrives, because it may be the last one.
         if self.chunk.len() == CHUNK_BYTES {
             self.seal(false)?;
         }
@@ -87,7 +89,7 @@ impl<W: Write> Write for EncryptedWriter<W> {
     }
 }
 
-/// A file that is read at places, encrypted or not.
+/// A random-access reader for a file, encrypted or not.
 #[derive(Debug)]
 pub struct FileContent {
     file: File,
@@ -99,26 +101,26 @@ pub struct FileContent {
 struct EncryptedChunks {
     keys: Arc<Keys>,
     file_id: FileId,
-    /// How many there are.
+    /// Number of chunks.
     chunk_count: u64,
-    /// The one that was read last.
+    /// The most recently read chunk.
     cached: Mutex<Option<(u64, Vec<u8>)>>,
 }
 
-/// Whether a file is encrypted in pieces.
+/// Returns whether a file uses chunked encryption.
 ///
 /// # Errors
-/// It cannot be read.
+/// Returns an error if the file cannot be read.
 pub fn is_encrypted(file: &File) -> io::Result<bool> {
     let mut magic = [0; MAGIC.len()];
     Ok(file.read_at(&mut magic, 0)? == magic.len() && magic == *MAGIC)
 }
 
 impl FileContent {
-    /// Opens a file; `keys` is asked where it is encrypted.
+    /// Opens a file. `keys` is called only if the file is encrypted.
     ///
     /// # Errors
-    /// It cannot be read, there is no key, or it is cut off.
+    /// Returns an error if the file cannot be read, no key is available, or the file is truncated.
     pub fn open(path: &Path, keys: impl FnOnce() -> io::Result<Option<Arc<Keys>>>) -> io::Result<Self> {
         let file = File::open(path)?;
         let length = file.metadata()?.len();
@@ -133,21 +135,22 @@ impl FileContent {
         let size = content.checked_sub(chunk_count * SEAL_OVERHEAD_BYTES).filter(|_| chunk_count > 0);
         let size = size.ok_or_else(|| io::Error::other("it is encrypted, and cut off"))?;
         let mut sealed = EncryptedChunks { keys, file_id, chunk_count, cached: Mutex::default() };
-        // What ends too early is told before anything of it is used.
+        // Decrypt the last chunk now, to report truncation before any content is used.
         let last = chunk_count.saturating_sub(1);
         sealed.cached = Mutex::new(Some((last, read_chunk(&file, &sealed, last)?)));
         Ok(Self { file, size, sealed: Some(sealed) })
     }
 
-    /// How many bytes it has, as they were written.
+    /// Returns the plaintext size in bytes.
     pub fn size(&self) -> u64 {
         self.size
     }
 
-    /// Whether the newest key opens it; a plain file needs none.
+    /// Returns whether the file is encrypted with the newest key; `false` for a plaintext file, which needs
+    /// no key.
     ///
     /// # Errors
-    /// It cannot be read.
+    /// Returns an error if the file cannot be read.
     pub fn is_under_newest_key(&self) -> io::Result<bool> {
         let Some(sealed) = &self.sealed else { return Ok(false) };
         let mut header = [0; crate::keys::HEADER_BYTES];
@@ -155,10 +158,10 @@ impl FileContent {
         Ok(sealed.keys.is_newest(&header))
     }
 
-    /// As [`FileExt::read_at`](std::os::unix::fs::FileExt::read_at).
+    /// Reads plaintext at an offset, like [`FileExt::read_at`](std::os::unix::fs::FileExt::read_at).
     ///
     /// # Errors
-    /// It cannot be read, or was changed.
+    /// Returns an error if the file cannot be read or was modified.
     pub fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let Some(sealed) = &self.sealed else { return self.file.read_at(buffer, offset) };
         let number = offset / CHUNK_BYTES as u64;
@@ -177,7 +180,7 @@ impl FileContent {
         Ok(size)
     }
 
-    /// Reads it from a place on.
+    /// Returns a reader that starts at an offset.
     pub fn reader_at(&self, offset: u64) -> ContentReader<'_> {
         ContentReader { content: self, offset }
     }
@@ -208,7 +211,7 @@ impl Read for FilePart<'_> {
     }
 }
 
-/// See [`FileContent::from`].
+/// A sequential reader that borrows the file. See [`FileContent::reader_at`].
 #[derive(Debug)]
 pub struct ContentReader<'a> {
     content: &'a FileContent,
@@ -223,7 +226,7 @@ impl Read for ContentReader<'_> {
     }
 }
 
-/// The same for who keeps the file open itself.
+/// A sequential reader that owns the file.
 #[derive(Debug)]
 pub struct OwnedReader {
     content: FileContent,

@@ -1,13 +1,16 @@
-//! Files as a whole that nobody reads without a key: each is sealed by itself, under a key that follows from the bank's and the file's own salt.
+//! Whole-file encryption. Each file is sealed separately, with a key derived from the bank's key and the
+//! file's own salt.
 //!
 //! ```text
 //! "FENSEAL1", the key's name 8 bytes, salt 32 bytes, then what was sealed by AES-256-GCM, with its mark of 16 bytes
 //! ```
-//! **Rotation.** There may be several keys: the first one seals, and each opens what it has sealed. So a new key is put in front, and the old
-//! ones stay for as long as backups of their time do. With `fen cluster backup --check`, what lies under an older key is sealed anew.
+//! **Rotation.** There may be several keys: the first encrypts, and each decrypts what it encrypted. To
+//! rotate, put the new key first and keep the old ones for as long as their backups exist.
+//! `fen cluster backup --check` re-encrypts files that use an older key.
 //!
-//! **Invariants.** A file that was changed, or put in another one's place, does not open. Nothing here writes a key. Limits: the names of files
-//! are the hashes of what is in them, so someone who knows a page can tell that it is there; a backup's own `.json` stays readable.
+//! **Invariants.** A file that was modified or stored under another file's name fails to decrypt. This module
+//! never writes a key. Limits: file names are hashes of their content, so anyone who knows a page can confirm
+//! that it is present; a backup's own `.json` file stays unencrypted.
 
 use data_encoding::HEXLOWER_PERMISSIVE;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
@@ -24,7 +27,7 @@ pub(crate) const HEADER_BYTES: usize = MAGIC.len() + KEY_ID_BYTES + SALT_BYTES;
 const TAG_BYTES: usize = 16;
 const KEY_BYTES: usize = 32;
 
-/// By so much a sealed file is longer.
+/// Number of bytes that sealing adds to a file.
 pub const SEAL_OVERHEAD_BYTES: u64 = (HEADER_BYTES + TAG_BYTES) as u64;
 
 struct FileKey {
@@ -32,7 +35,7 @@ struct FileKey {
     secret: [u8; KEY_BYTES],
 }
 
-/// See the module: the first key seals, all open.
+/// A key ring: the first key encrypts, and all keys decrypt. See the module documentation.
 pub struct Keys(Vec<FileKey>);
 
 impl std::fmt::Debug for Keys {
@@ -41,19 +44,19 @@ impl std::fmt::Debug for Keys {
     }
 }
 
-/// What [`Keys::open`] says where the key is another one.
+/// The error that [`Keys::open`] returns if the file was encrypted with an unknown key.
 pub const UNKNOWN_KEY_ERROR: &str = "it is encrypted under a key that was not given";
 
-/// Whether a file's bytes are sealed.
+/// Returns whether a file's bytes are sealed.
 pub fn is_sealed(bytes: &[u8]) -> bool {
     bytes.starts_with(MAGIC) && bytes.len() >= HEADER_BYTES + TAG_BYTES
 }
 
 impl Keys {
-    /// From a text: a key a line, of 64 hexadecimal digits; what begins with `#` is a remark.
+    /// Parses one key per line, each 64 hexadecimal digits. Lines that start with `#` are comments.
     ///
     /// # Errors
-    /// In words, which line is none.
+    /// Returns an error message that names the invalid line.
     pub fn read(text: &str) -> Result<Self, String> {
         let lines = text.lines().map(str::trim).enumerate();
         let lines = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#'));
@@ -76,19 +79,19 @@ impl Keys {
         if keys.is_empty() { Err("there is no key in it".to_owned()) } else { Ok(Self(keys)) }
     }
 
-    /// From a file.
+    /// Loads the keys from a file.
     ///
     /// # Errors
-    /// It cannot be read, or as [`Keys::read`].
+    /// Returns an error if the file cannot be read, or as [`Keys::read`] does.
     pub fn from_file(file: &Path) -> Result<Self, String> {
         let text = std::fs::read_to_string(file).map_err(|error| error.to_string());
         text.and_then(|text| Self::read(&text)).map_err(|reason| format!("{}: {reason}", file.display()))
     }
 
-    /// From what a command prints, as a key store's own program does.
+    /// Loads the keys from the output of a command, such as a key store's client.
     ///
     /// # Errors
-    /// It fails, or as [`Keys::read`].
+    /// Returns an error if the command fails, or as [`Keys::read`] does.
     pub fn from_command(command: &str) -> Result<Self, String> {
         let output = Command::new("sh")
             .args(["-c", command])
@@ -101,17 +104,17 @@ impl Keys {
         Self::read(&String::from_utf8_lossy(&output.stdout)).map_err(|reason| format!("{command}: {reason}"))
     }
 
-    /// Whether the first key has sealed it.
+    /// Returns whether the bytes were sealed with the first key.
     pub fn is_newest(&self, bytes: &[u8]) -> bool {
         self.0
             .first()
             .is_some_and(|key| bytes.get(MAGIC.len()..).is_some_and(|rest| rest.starts_with(&key.id)))
     }
 
-    /// Seals what is to lie under a name.
+    /// Encrypts content that is to be stored under `name`.
     ///
     /// # Errors
-    /// The system has no randomness.
+    /// Returns an error if the system's random number generator fails.
     pub fn seal(&self, name: &str, plaintext: &[u8]) -> Result<Vec<u8>, String> {
         let failed = |_| "the system has no randomness, or the cipher fails".to_owned();
         let key = self.0.first().ok_or("there is no key")?;
@@ -129,10 +132,10 @@ impl Keys {
         Ok(sealed)
     }
 
-    /// The reverse.
+    /// Decrypts content that was sealed under `name`.
     ///
     /// # Errors
-    /// In words: another key, another name, or changed bytes.
+    /// Returns an error message if the key is unknown, the name differs or the bytes were modified.
     pub fn open(&self, name: &str, mut sealed: Vec<u8>) -> Result<Vec<u8>, String> {
         let (header, content) = sealed.split_at_mut_checked(HEADER_BYTES).ok_or("it is cut off")?;
         let key = self.0.iter().find(|key| header[MAGIC.len()..].starts_with(&key.id));
@@ -147,13 +150,13 @@ impl Keys {
     }
 }
 
-/// A key that follows from a salt seals one file only.
+/// Returns the fixed nonce. This is safe because a key derived from a salt seals only one file.
 fn fixed_nonce() -> Nonce {
     Nonce::assume_unique_for_key([0; 12])
 }
 
 impl FileKey {
-    /// The cipher of the file with this salt.
+    /// Derives the cipher of the file with this salt.
     fn cipher(&self, salt: &[u8; SALT_BYTES]) -> Result<LessSafeKey, String> {
         let secret = Salt::new(HKDF_SHA256, salt).extract(&self.secret);
         let purpose = [&b"fen backup"[..]];

@@ -1,7 +1,7 @@
-//! Files that nobody reads without the bank's key, which comes from a file or a command and can be changed.
+//! File encryption with the bank's key, which is loaded from a file or a command and can be rotated.
 //!
-//! [`keys`] encrypts what is read and written as a whole, as a backup's files are; [`pieces`] what is written from its beginning to its
-//! end and read at places, as payment files are.
+//! [`keys`] encrypts files that are read and written whole, such as backup files. [`chunked`] encrypts files
+//! that are written sequentially and read at arbitrary offsets, such as payment files.
 
 pub mod keys;
 pub mod chunked;

@@ -1,30 +1,30 @@
-//! Without the feature `sled`: an index that covers nothing, so that searches read all of history.
+//! The stub used without the `sled` feature: an index that covers nothing, so searches scan all of history.
 
 use crate::{BrokenIndex, FeedError, IndexKind, IndexSource};
 use std::marker::PhantomData;
 use std::path::Path;
 
-/// Covers nothing and takes nothing in; the feature `sled` has the one that does.
+/// An index that covers and stores nothing. The `sled` feature provides the real one.
 #[derive(Debug)]
 pub struct Lookup {
     _private: (),
 }
 
 impl Lookup {
-    /// Touches no disk.
+    /// Creates the stub without touching the disk.
     pub fn new(_directory: &Path) -> Self {
         Self { _private: () }
     }
 
-    /// No place is indexed.
+    /// Returns zero: no position is indexed.
     pub fn covered(&self, _kind: IndexKind) -> u64 {
         0
     }
 
-    /// A reader that covers nothing.
+    /// Returns a reader that covers nothing.
     ///
     /// # Errors
-    /// Never.
+    /// Never returns an error.
     pub fn find(
         &self,
         _kind: IndexKind,
@@ -34,10 +34,10 @@ impl Lookup {
         Ok(KeyPlaces { _lookup: PhantomData })
     }
 
-    /// Takes nothing in.
+    /// Does nothing.
     ///
     /// # Errors
-    /// Never.
+    /// Never returns an error.
     pub fn feed<S: IndexSource>(
         &self,
         _kind: IndexKind,
@@ -55,12 +55,12 @@ pub struct KeyPlaces<'a> {
 }
 
 impl KeyPlaces<'_> {
-    /// No place is covered.
+    /// Returns zero: no position is covered.
     pub fn covered(&self) -> u64 {
         0
     }
 
-    /// There is nothing left to tell.
+    /// Returns an empty range: no positions remain.
     pub fn remaining(&self) -> std::ops::Range<u64> {
         0..0
     }

@@ -1,18 +1,20 @@
-//! Small tables that one node alone writes and reads, and can make again: bincode behind a version and a checksum.
+//! Small tables that only one node writes and reads, and that it can rebuild: bincode preceded by a checksum
+//! and a version.
 //!
-//! Formats that members of a cluster exchange, or that a later release must read, do not use this: bincode does not describe
-//! itself. Where the version is another one, or anything does not hold, the answer is `None` and the table is made again.
+//! Formats that cluster nodes exchange, or that a later release must read, do not use this, because bincode
+//! is not self-describing. If the version differs or any check fails, the result is `None` and the table is
+//! rebuilt.
 
 use bincode::config::{Configuration, Fixint, Limit, LittleEndian};
 use bincode::{Decode, Encode};
 
-/// The largest table, so that damaged lengths cost no memory.
+/// Maximum size of a table, so that a corrupt length cannot cause a large allocation.
 const BYTES_MAX: usize = 16 << 20;
 
 const CONFIG: Configuration<LittleEndian, Fixint, Limit<BYTES_MAX>> =
     bincode::config::standard().with_fixed_int_encoding().with_limit::<BYTES_MAX>();
 
-/// A table's bytes. `sum` is its checksum, over version and content.
+/// Encodes a table. The callback computes the checksum over the version and content.
 pub fn pack<T: Encode>(version: u8, table: &T, sum: impl Fn(&[u8]) -> [u8; 4]) -> Vec<u8> {
     let mut bytes = vec![0, 0, 0, 0, version];
     let content = bincode::encode_to_vec(table, CONFIG).expect("a table of plain numbers can be written");
@@ -22,7 +24,7 @@ pub fn pack<T: Encode>(version: u8, table: &T, sum: impl Fn(&[u8]) -> [u8; 4]) -
     bytes
 }
 
-/// The table that [`pack`] made, if it holds and has this version.
+/// Decodes a table written by [`pack`], if it is intact and has this version.
 pub fn unpack<T: Decode<()>>(version: u8, bytes: &[u8], sum: impl Fn(&[u8]) -> [u8; 4]) -> Option<T> {
     let (stored_checksum, body) = bytes.split_first_chunk::<4>()?;
     let (stored_version, content) = body.split_first()?;

@@ -1,9 +1,10 @@
-//! The folder of an index: sled, and what is done when it breaks.
+//! The directory of an index: its sled database, and recovery when that fails.
 //!
-//! sled 0.34 may panic on bytes that are not its own, and it writes behind our back only what it is told to: every call
-//! into it is caught, and whatever is not an answer breaks the index. Pages of a run are flushed before the list names
-//! the run, and the list before what it replaces is removed. Each index is a folder `index-N`; a broken one is left
-//! where it is until the next has begun, because sled may still hold its files.
+//! sled 0.34 may panic on bytes that it did not write, and it flushes only on request. Every call into it is
+//! wrapped to catch panics, and any failure marks the index as broken. A run's pages are flushed before the
+//! run list refers to the run, and the list is flushed before the replaced runs are removed. Each index is a
+//! directory `index-N`. A broken one is not deleted until its successor is opened, because sled may still
+//! hold its files.
 
 use crate::run::{
     HashedEntry, IndexRun, LIST_KEY, bits_for, runs_to_merge, hash, hashed, list_value, page_key, pages, read_list,
@@ -20,16 +21,16 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// What sled may keep in memory.
+/// The size of sled's cache.
 const CACHE_BYTES: u64 = 32 << 20;
 const PREFIX: &str = "index-";
 
-/// One kind's tree, and its runs.
+/// The tree and runs of one index kind.
 #[derive(Clone)]
 struct KindIndex {
     tree: sled::Tree,
     runs: Arc<Vec<IndexRun>>,
-    /// Whether the runs were held against the source since the folder was opened.
+    /// Whether the runs have been verified against the source since the directory was opened.
     is_verified: bool,
 }
 
@@ -41,17 +42,17 @@ struct OpenIndex {
 }
 
 enum IndexState {
-    /// Nothing is indexed until it is fed.
+    /// Nothing is indexed until the first update.
     Closed,
     Open(Box<OpenIndex>),
     Broken(BrokenIndex),
 }
 
-/// See the module's words.
+/// A secondary index stored in sled. See the module documentation.
 pub struct Lookup {
     directory: PathBuf,
     state: Mutex<IndexState>,
-    /// Held while the indexes are fed.
+    /// Held while the indexes are being updated.
     update_lock: Mutex<()>,
 }
 
@@ -59,7 +60,7 @@ fn broken(reason: &dyn Display) -> BrokenIndex {
     BrokenIndex(Arc::from(reason.to_string()))
 }
 
-/// A call into sled: an error and a panic are the same to us.
+/// Calls into sled, treating a panic like an error.
 fn catch_sled<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, BrokenIndex> {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Ok(value)) => Ok(value),
@@ -102,12 +103,12 @@ impl OpenIndex {
 }
 
 impl KindIndex {
-    /// The runs that may answer.
+    /// Returns the runs that may serve queries.
     fn queryable_runs(&self) -> &[IndexRun] {
         if self.is_verified { &self.runs } else { &[] }
     }
 
-    /// The entries of a bucket.
+    /// Calls the callback for each entry of a bucket.
     fn bucket(&self, run: &IndexRun, bucket: u32, visit: &mut dyn FnMut(HashedEntry)) -> Result<(), BrokenIndex> {
         let (mut page, mut count) = (0, 1);
         while page < count {
@@ -121,7 +122,8 @@ impl KindIndex {
         Ok(())
     }
 
-    /// Writes the pages of a run, piece by piece: sled would hand all of them to the disk at once. `entries` are sorted.
+    /// Writes the pages of a run, flushing in chunks so that sled does not write all of them to disk at once.
+    /// `entries` must be sorted.
     fn write(&self, run: &IndexRun, entries: &[HashedEntry]) -> Result<(), BrokenIndex> {
         let (mut rest, mut unflushed) = (entries, 0);
         for bucket in 0..run.buckets() {
@@ -160,7 +162,7 @@ fn source_fingerprint<S: IndexSource>(source: &S, units: Range<u32>) -> Result<O
     Ok(Some(hasher.finalize().into()))
 }
 
-/// Whether the runs were made from what the source has.
+/// Verifies that the runs were built from the source's current units.
 fn verify_runs<S: IndexSource>(runs: &[IndexRun], source: &S) -> Result<(), FeedError> {
     let units = source.units().map_err(|error| source_error(&error))?;
     for run in runs {
@@ -182,7 +184,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The numbers of the folders of indexes, rising.
+/// Returns the numbers of the index directories in ascending order.
 fn numbers(directory: &Path) -> io::Result<Vec<u64>> {
     let mut numbers = Vec::new();
     for entry in fs::read_dir(directory)? {
@@ -196,7 +198,8 @@ fn numbers(directory: &Path) -> io::Result<Vec<u64>> {
 }
 
 impl Lookup {
-    /// The index in a directory, which is made when it is first fed. Until then it covers nothing.
+    /// Creates a handle for the index in a directory. The index is created by the first update and covers
+    /// nothing until then.
     pub fn new(directory: &Path) -> Self {
         let state = Mutex::new(IndexState::Closed);
         Self { directory: directory.to_path_buf(), state, update_lock: Mutex::default() }
@@ -210,17 +213,17 @@ impl Lookup {
         }
     }
 
-    /// Remembers that the index broke; what is asked meanwhile is looked for everywhere.
+    /// Marks the index as broken. Until it is rebuilt, queries fall back to a full scan.
     fn mark_broken(&self, reason: BrokenIndex) -> BrokenIndex {
         let mut state = locked(&self.state);
         let previous = std::mem::replace(&mut *state, IndexState::Broken(reason.clone()));
         drop(state);
-        // sled may panic once more when it is closed.
+        // sled may panic again when it is closed.
         let _closed = catch_unwind(AssertUnwindSafe(|| drop(previous)));
         reason
     }
 
-    /// How many places, from the first on, are indexed.
+    /// Returns the number of leading positions that are indexed.
     pub fn covered(&self, kind: IndexKind) -> u64 {
         match &*locked(&self.state) {
             IndexState::Open(open) => covered(open.kinds[kind_index(kind)].queryable_runs()),
@@ -228,11 +231,11 @@ impl Lookup {
         }
     }
 
-    /// A reader of the places that may bear a key: they lie among the covered ones, and each must be held against the
-    /// key.
+    /// Returns a reader of the covered positions that may hold a key. The caller must check each one against
+    /// the key.
     ///
     /// # Errors
-    /// [`BrokenIndex`], where the index cannot answer.
+    /// Returns [`BrokenIndex`] if the index cannot serve the query.
     pub fn find(&self, kind: IndexKind, key: u128, is_reversed: bool) -> Result<KeyPositions<'_>, BrokenIndex> {
         let indexed = self.open()?.map(|open| open.kinds[kind_index(kind)].clone());
         let indexed = indexed.filter(|indexed| indexed.is_verified);
@@ -241,10 +244,11 @@ impl Lookup {
         Ok(KeyPositions { lookup: self, indexed, runs, pending_runs, hash: hash(key), is_reversed })
     }
 
-    /// Takes over what the source has and the index has not. `is_wanted` is asked after each unit whether to go on.
+    /// Indexes the units that the source has and the index lacks. The callback is called after each unit to
+    /// decide whether to continue.
     ///
     /// # Errors
-    /// [`FeedFault`]; it may be called again after any.
+    /// Returns a [`FeedError`]. The call can be retried after any error.
     pub fn feed<S: IndexSource>(
         &self,
         kind: IndexKind,
@@ -297,7 +301,8 @@ impl Lookup {
         Ok(())
     }
 
-    /// Makes one run of some. `false` where the source cannot name their units now: it is tried again later.
+    /// Merges several runs into one. Returns `false` if the source cannot identify their units now; the merge
+    /// is retried later.
     fn merge<S: IndexSource>(
         &self,
         kind: IndexKind,
@@ -327,7 +332,7 @@ impl Lookup {
         Ok(true)
     }
 
-    /// Puts another list of runs in force, then removes what it has no more.
+    /// Installs a new run list, then removes the runs that it no longer contains.
     fn replace(
         &self,
         kind: IndexKind,
@@ -350,7 +355,7 @@ impl Lookup {
         }
     }
 
-    /// The index, opened; a new one where there is none or it broke.
+    /// Opens the index, creating a new one if there is none or it is broken.
     fn open_to_feed(&self) -> Result<OpenIndex, BrokenIndex> {
         let is_broken = match self.open() {
             Ok(Some(open)) => return Ok(open),
@@ -380,7 +385,8 @@ fn covered(runs: &[IndexRun]) -> u64 {
     runs.last().map_or(0, |run| run.positions().end)
 }
 
-/// See [`Lookup::find`]: for each run, the places that may bear the key, in order.
+/// An iterator that yields, for each run, the positions that may hold the key, in order. See
+/// [`Lookup::find`].
 pub struct KeyPositions<'a> {
     lookup: &'a Lookup,
     indexed: Option<KindIndex>,
@@ -391,12 +397,12 @@ pub struct KeyPositions<'a> {
 }
 
 impl KeyPositions<'_> {
-    /// How many places, from the first on, this reader covers.
+    /// Returns the number of leading positions that this reader covers.
     pub fn covered(&self) -> u64 {
         covered(&self.runs)
     }
 
-    /// The covered places that are not told yet.
+    /// Returns the covered positions that have not been yielded yet.
     pub fn remaining(&self) -> Range<u64> {
         let runs = &self.runs[self.pending_runs.clone()];
         match (runs.first(), runs.last()) {
@@ -429,7 +435,7 @@ impl Iterator for KeyPositions<'_> {
         let run = *self.runs.get(next)?;
         match self.positions(&run) {
             Ok(positions) => Some(Ok(positions)),
-            // A merge may have removed the run meanwhile; the next reader has the merged one.
+            // A merge may have removed the run in the meantime. The next reader sees the merged run.
             Err(reason) if self.is_replaced(&run) => Some(Err(reason)),
             Err(reason) => Some(Err(self.lookup.mark_broken(reason))),
         }
@@ -437,7 +443,7 @@ impl Iterator for KeyPositions<'_> {
 }
 
 impl KeyPositions<'_> {
-    /// Whether the run is not in force any more.
+    /// Returns whether the run has been replaced.
     fn is_replaced(&self, run: &IndexRun) -> bool {
         let Some(indexed) = &self.indexed else { return false };
         match &*locked(&self.lookup.state) {

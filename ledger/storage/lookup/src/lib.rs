@@ -1,21 +1,24 @@
-//! Secondary indexes: from a client's key (an external reference, a customer) to the places that bear it.
+//! Secondary indexes from a client's key (an external reference or a customer) to the positions that hold it.
 //!
-//! What is indexed comes in units of [`UNIT_PLACES`] places, each complete and never changed: sealed segments of the
-//! journal, full stretches of the list of accounts. A unit's keys become a *run*, sorted by hash and cut into buckets;
-//! eight neighbouring runs become one, up to [`RUN_UNITS_MAX`] units. sled keeps the buckets (`index_folder.rs`).
+//! The indexed data comes in complete, immutable units of [`UNIT_POSITIONS`] positions: sealed journal
+//! segments, or full ranges of the account list. A unit's keys become a *run*, sorted by hash and divided
+//! into buckets. Eight adjacent runs are merged into one, up to [`RUN_UNITS_MAX`] units. The buckets are
+//! stored in sled (`index_folder.rs`).
 //!
-//! **Invariants.** An index is a hint and never the only copy of anything: a search checks each place against the
-//! key. It is never silently short: the list of runs says which units are covered, each bucket bears a checksum over
-//! its name and its bytes, and a bucket that is not there, does not hold or cannot be read is a [`BrokenIndex`], never
-//! "none". A run names what it was made from; where the books have other units now, the index is made again.
+//! **Invariants.** An index is a hint and never the only copy of any data: a search checks each position
+//! against the key. It never silently omits a result. The run list records which units are covered, each
+//! bucket has a checksum over its key and content, and a bucket that is missing, corrupt or unreadable yields
+//! a [`BrokenIndex`], never an empty result. Each run records what it was built from, and the index is
+//! rebuilt if the ledger's units differ.
 //!
-//! A broken index is made again in a fresh folder, and searches read all of history meanwhile. Nothing here is durable when
-//! it returns: after a crash the index begins where its list ends.
+//! A broken index is rebuilt in a new directory, and searches scan all of history in the meantime. No call
+//! guarantees durability on return: after a crash, indexing resumes at the end of the run list.
 //!
-//! Limits: about 10 bytes on disk for each place with a key, before sled's own overhead; feeding holds the entries of
-//! one merged run in memory, 64 MiB at most. Deliberately absent: threads, and what the places mean.
+//! Limits: about 10 bytes on disk per position with a key, plus sled's overhead. An update holds the entries
+//! of one merged run in memory, at most 64 MiB. Out of scope: threads, and the meaning of positions.
 //!
-//! Tested in `tests.rs` (against a plain map; every page of the files damaged; cut off at any moment).
+//! Tested in `tests.rs`: against a plain map, with every page of the files corrupted, and with a crash at any
+//! point.
 
 #[cfg(not(feature = "sled"))]
 mod absent;
@@ -36,15 +39,15 @@ pub use index_dir::{KeyPositions, Lookup};
 use std::fmt;
 use std::sync::Arc;
 
-/// Places in a unit.
+/// Number of positions in a unit.
 pub const UNIT_POSITIONS: u32 = 65_536;
-/// Units in the largest run.
+/// Number of units in the largest run.
 pub const RUN_UNITS_MAX: u32 = 64;
 
-/// Which index.
+/// The kind of index.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum IndexKind {
-    /// From an external reference to records of the journal.
+    /// From an external reference to journal records.
     Reference,
     /// From a customer to accounts.
     Customer,
@@ -60,48 +63,48 @@ impl IndexKind {
     }
 }
 
-/// What a unit is known by: equal names mean equal entries.
+/// The fingerprint of a unit. Equal fingerprints imply equal entries.
 pub type UnitFingerprint = [u8; 32];
 
-/// A key, and the place in its unit that bears it.
+/// A key and the position within its unit that holds it.
 pub type IndexEntry = (u128, u32);
 
-/// What an index is made from.
+/// The data from which an index is built.
 pub trait IndexSource {
-    /// Why a unit cannot be told.
+    /// The error returned when a unit cannot be read.
     type Error: fmt::Display;
 
-    /// How many complete units there are.
+    /// Returns the number of complete units.
     ///
     /// # Errors
-    /// Where the source is gone.
+    /// Returns an error if the source is no longer available.
     fn units(&self) -> Result<u32, Self::Error>;
 
-    /// What a unit is known by; `None` where that cannot be told now.
+    /// Returns a unit's fingerprint, or `None` if it is not available right now.
     ///
     /// # Errors
-    /// Where the source is gone.
+    /// Returns an error if the source is no longer available.
     fn name(&self, unit: u32) -> Result<Option<UnitFingerprint>, Self::Error>;
 
-    /// A unit's entries, in any order.
+    /// Returns a unit's entries, in any order.
     ///
     /// # Errors
-    /// Where the unit cannot be read.
+    /// Returns an error if the unit cannot be read.
     fn entries(&self, unit: u32) -> Result<Vec<IndexEntry>, Self::Error>;
 }
 
-/// The index cannot answer; it is made again.
+/// The index cannot serve queries and is being rebuilt.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 #[error("the secondary index is being made again: {0}")]
 pub struct BrokenIndex(pub Arc<str>);
 
-/// Why feeding stopped.
+/// The error that stopped an index update.
 #[derive(Debug, thiserror::Error)]
 pub enum FeedError {
-    /// The index broke; the next feeding begins with an empty one.
+    /// The index is broken. The next update starts with an empty one.
     #[error(transparent)]
     Broken(#[from] BrokenIndex),
-    /// The source could not tell a unit; what comes before it is indexed.
+    /// The source could not supply a unit. The earlier units are indexed.
     #[error("{0}")]
     Source(Arc<str>),
 }

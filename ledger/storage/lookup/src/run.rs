@@ -1,22 +1,23 @@
-//! Runs: the entries of some neighbouring units by hash, cut into buckets, and the list of runs.
+//! Runs (the entries of adjacent units, sorted by hash and divided into buckets) and the run list.
 //!
-//! A bucket's pages are values of sled, at most [`PAGE_ENTRIES`] entries each, far below the sizes that sled keeps in
-//! files of their own. Each begins with a crc32c over its key and what follows, and says how many pages its bucket has.
+//! A bucket's pages are sled values of at most [`PAGE_ENTRIES`] entries each, far below the size at which
+//! sled uses a separate file. Each page starts with a crc32c over its key and content, followed by the number
+//! of pages in its bucket.
 
 use crate::{IndexEntry, RUN_UNITS_MAX, UNIT_POSITIONS, cold};
 use bincode::{Decode, Encode};
 use std::ops::Range;
 
-/// Entries of a page: sixteen pages to a leaf of sled stay below 64 KiB.
+/// Number of entries per page, chosen so that a sled leaf of sixteen pages stays below 64 KiB.
 const PAGE_ENTRIES: usize = 512;
-/// A bucket has about so many entries, if keys differ.
+/// The approximate number of entries per bucket, if the keys are distinct.
 const BUCKET_ENTRIES: usize = 128;
-/// Four of hash, three of place.
+/// Four bytes of hash and three of position.
 const ENTRY_BYTES: usize = 7;
-/// Checksum and count of pages.
+/// The checksum and the page count.
 const HEADER_BYTES: usize = 8;
 
-/// An entry as it is kept: the key's hash, and the place, counted from the first of its run.
+/// A stored entry: the key's hash and the position relative to the start of its run.
 pub(crate) type HashedEntry = (u32, u32);
 
 const fn multiply_mix(value: u64) -> u64 {
@@ -25,7 +26,7 @@ const fn multiply_mix(value: u64) -> u64 {
     mixed ^ (mixed >> 31)
 }
 
-/// The hash of a key. It is part of the format.
+/// Hashes a key. This function is part of the on-disk format.
 pub(crate) fn hash(key: u128) -> u32 {
     let [low, high] = [key & u128::from(u64::MAX), key >> 64].map(|half| u64::try_from(half).unwrap_or(0));
     let mixed = multiply_mix(multiply_mix(low.wrapping_add(0x9e37_79b9_7f4a_7c15)) ^ high);
@@ -37,9 +38,9 @@ pub(crate) fn hash(key: u128) -> u32 {
 pub(crate) struct IndexRun {
     pub(crate) first: u32,
     pub(crate) last: u32,
-    /// Two to this power are its buckets; `None` where it has no entry.
+    /// The base-2 logarithm of the number of buckets; `None` if the run has no entries.
     pub(crate) bits: Option<u8>,
-    /// SHA-256 over the names of its units.
+    /// SHA-256 over the fingerprints of its units.
     pub(crate) source: [u8; 32],
 }
 
@@ -48,39 +49,39 @@ impl IndexRun {
         self.last - self.first + 1
     }
 
-    /// The place of an entry, counted over all units.
+    /// Converts an offset within the run to a global position.
     pub(crate) fn position(&self, offset: u32) -> u64 {
         u64::from(self.first) * u64::from(UNIT_POSITIONS) + u64::from(offset)
     }
 
-    /// Its places.
+    /// Returns the range of positions that the run covers.
     pub(crate) fn positions(&self) -> Range<u64> {
         self.position(0)..u64::from(self.last + 1) * u64::from(UNIT_POSITIONS)
     }
 
-    /// The bucket of a hash.
+    /// Returns the bucket of a hash.
     pub(crate) fn bucket_of(&self, hash: u32) -> Option<u32> {
         self.bits.map(|bits| hash.checked_shr(32 - u32::from(bits)).unwrap_or(0))
     }
 
-    /// How many buckets it has.
+    /// Returns the number of buckets.
     pub(crate) fn buckets(&self) -> u32 {
         self.bits.map_or(0, |bits| 1 << bits)
     }
 }
 
-/// The bits for so many entries.
+/// Returns the number of bucket bits for a run with this many entries.
 pub(crate) fn bits_for(entries: usize) -> Option<u8> {
     let buckets = entries.div_ceil(BUCKET_ENTRIES);
     (entries > 0).then(|| u8::try_from(buckets.next_power_of_two().trailing_zeros()).unwrap_or(16).min(16))
 }
 
-/// The hashed entries of a unit that is `unit_offset` units behind the first of its run.
+/// Hashes the entries of a unit that is `unit_offset` units after the first unit of its run.
 pub(crate) fn hashed(entries: &[IndexEntry], unit_offset: u32) -> impl Iterator<Item = HashedEntry> + '_ {
     entries.iter().map(move |(key, position)| (hash(*key), unit_offset * UNIT_POSITIONS + position))
 }
 
-/// The key of a page of a run's bucket. Pages sort by run, bucket and number.
+/// Returns the key of a page of a run's bucket. Pages sort by run, bucket and page number.
 pub(crate) fn page_key(run: &IndexRun, bucket: u32, page: u32) -> [u8; 17] {
     let mut key = [1; 17];
     for (slot, part) in key[1..].chunks_exact_mut(4).zip([run.first, run.last, bucket, page]) {
@@ -93,7 +94,7 @@ fn checksum(key: &[u8], body: &[u8]) -> [u8; 4] {
     crc32c::crc32c_append(crc32c::crc32c(key), body).to_le_bytes()
 }
 
-/// A page's value.
+/// Encodes a page.
 fn page_value(key: &[u8], pages: u32, entries: &[HashedEntry]) -> Vec<u8> {
     let mut value = vec![0; 4];
     value.extend_from_slice(&pages.to_le_bytes());
@@ -106,7 +107,7 @@ fn page_value(key: &[u8], pages: u32, entries: &[HashedEntry]) -> Vec<u8> {
     value
 }
 
-/// The pages of a bucket, with their keys; at least one. `entries` are sorted.
+/// Returns the pages of a bucket with their keys; there is at least one. `entries` must be sorted.
 pub(crate) fn pages<'a>(
     run: &'a IndexRun,
     bucket: u32,
@@ -121,7 +122,7 @@ pub(crate) fn pages<'a>(
     })
 }
 
-/// How many pages a page's bucket has, and the page's entries; `None` where it does not hold.
+/// Decodes a page into its bucket's page count and its entries. Returns `None` if it is corrupt.
 pub(crate) fn read_page<'a>(
     key: &[u8],
     value: &'a [u8],
@@ -139,17 +140,17 @@ pub(crate) fn read_page<'a>(
     Some((u32::from_le_bytes(*count), entries))
 }
 
-/// The key of the list of runs.
+/// The key of the run list.
 pub(crate) const LIST_KEY: [u8; 1] = [0];
-/// It rises with any change of [`IndexRun`]. The first was written by release 0.1.0, field by field.
+/// Incremented with every change to [`IndexRun`]. Version 1 was written field by field by release 0.1.0.
 const LIST_VERSION: u8 = 2;
 
-/// The list of runs as a value.
+/// Encodes the run list.
 pub(crate) fn list_value(runs: &[IndexRun]) -> Vec<u8> {
     cold::pack(LIST_VERSION, &runs, |bytes| checksum(&LIST_KEY, bytes))
 }
 
-/// The list of runs, if the value holds and they lie in a row from the first unit on.
+/// Decodes the run list, if it is intact and the runs are contiguous from the first unit.
 pub(crate) fn read_list(value: &[u8]) -> Option<Vec<IndexRun>> {
     let runs: Vec<IndexRun> = cold::unpack(LIST_VERSION, value, |bytes| checksum(&LIST_KEY, bytes))?;
     let mut next = 0;
@@ -167,7 +168,7 @@ pub(crate) fn read_list(value: &[u8]) -> Option<Vec<IndexRun>> {
     Some(runs)
 }
 
-/// The neighbouring runs that are to become one: eight of one size, not yet of the largest.
+/// Returns the adjacent runs that are due to be merged: eight of the same size, below the maximum.
 pub(crate) fn runs_to_merge(runs: &[IndexRun]) -> Option<Range<usize>> {
     const FAN_IN: usize = 8;
     let last = runs.last()?;

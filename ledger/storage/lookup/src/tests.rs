@@ -1,4 +1,4 @@
-//! The index against a plain map, with its files damaged, cut off and gone.
+//! Tests the index against a plain map, including with corrupt, truncated and missing files.
 #![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
 
 use crate::{IndexEntry, IndexKind, IndexSource, Lookup, UNIT_POSITIONS, UnitFingerprint};
@@ -8,11 +8,11 @@ use std::fs;
 use std::path::Path;
 use std::sync::Mutex;
 
-/// Units as plain lists.
+/// An in-memory source of units.
 #[derive(Default, Clone)]
 struct Units {
     units: Vec<Vec<IndexEntry>>,
-    /// Part of every name: books that differ.
+    /// Part of every fingerprint, to simulate different ledgers.
     ledger_tag: u8,
 }
 
@@ -35,7 +35,7 @@ impl IndexSource for Units {
 }
 
 impl Units {
-    /// Units with keys below `keys`, each of them in many places; every fifth unit has none.
+    /// Generates units with keys below `keys`, each at many positions. Every fifth unit is empty.
     fn random(count: u32, entries: u32, keys: u32) -> Self {
         let mut seed = 1u64;
         let mut next_random = |bound: u32| {
@@ -65,7 +65,8 @@ fn feed(lookup: &Lookup, units: &Units) {
     lookup.feed(KIND, units, &|| true).unwrap();
 }
 
-/// The answers are a part of what the plain lists say, and all of it where the index says that it covers all.
+/// Checks the index against the plain lists: it must return every position of a key within the range that it
+/// claims to cover.
 fn check(lookup: &Lookup, units: &Units, keys: u32) {
     for key in (0..keys).map(|key| u128::from(key) << 60) {
         for is_reversed in [false, true] {
@@ -76,7 +77,7 @@ fn check(lookup: &Lookup, units: &Units, keys: u32) {
                 let Ok(positions) = positions else { return };
                 returned.extend(positions);
             }
-            // Another key's hash may be the same: more may be told, never less.
+            // Another key may have the same hash, so the index may return extra positions but never fewer.
             let returned_set: BTreeSet<u64> = returned.iter().copied().collect();
             let mut expected = units.positions(key).into_iter().filter(|position| *position < covered);
             assert!(expected.all(|position| returned_set.contains(&position)), "key {key:x} is told short");
@@ -127,7 +128,8 @@ fn runs_merge_and_a_very_frequent_key_is_found() {
     check(&lookup, &units, 7);
 }
 
-/// Waits until nobody holds an index: sled may for a moment after it was closed, and then another one would be begun.
+/// Waits until no handle holds an index. sled may hold its lock briefly after closing, which would make the
+/// next open start a new index.
 fn wait_until_closed(directory: &Path) {
     for entry in fs::read_dir(directory).unwrap() {
         fs::File::open(entry.unwrap().path().join("db")).unwrap().lock().unwrap();
@@ -173,7 +175,8 @@ fn files(directory: &Path) -> Vec<std::path::PathBuf> {
     all
 }
 
-/// Whatever the files say: nothing is told short, and after two feedings the index is whole.
+/// Checks that, whatever the files contain, no position is omitted and the index is complete after two
+/// updates.
 fn assert_recovers(directory: &Path, units: &Units, keys: u32, description: &str) {
     let lookup = Lookup::new(directory);
     let _first = lookup.feed(KIND, units, &|| true);
@@ -220,7 +223,7 @@ fn index_resumes_after_a_crash_at_any_point() {
     let units = Units::random(18, 200, 30);
     let copies: Mutex<Vec<tempfile::TempDir>> = Mutex::default();
     let lookup = Lookup::new(origin.path());
-    // What the disk has between two units, while sled is at work.
+    // Snapshot the disk between two units, while sled is active.
     let take_snapshot = || {
         let directory = tempfile::tempdir().unwrap();
         copy(origin.path(), directory.path());
@@ -230,7 +233,7 @@ fn index_resumes_after_a_crash_at_any_point() {
     lookup.feed(KIND, &units, &take_snapshot).unwrap();
     for (snapshot_index, directory) in copies.into_inner().unwrap().into_iter().enumerate() {
         if snapshot_index % 2 == 1 {
-            // A write that was under way is torn.
+            // Simulate a torn in-flight write.
             for path in files(directory.path()).into_iter().filter(|path| path.ends_with("db")) {
                 let file = fs::OpenOptions::new().write(true).open(path).unwrap();
                 let length = file.metadata().unwrap().len();

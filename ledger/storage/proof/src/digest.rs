@@ -1,4 +1,5 @@
-//! A digest: what a shard's history is at one moment, as the text of a checkpoint (c2sp.org/tlog-checkpoint).
+//! A digest: the state of a shard's history at one point in time, in the checkpoint text format
+//! (c2sp.org/tlog-checkpoint).
 //!
 //! ```text
 //! <name>/shard/<number>         whose history: the key's name and the shard
@@ -11,7 +12,8 @@
 //! total <ledger> <accounts> <debits posted> <credits posted> <debits pending> <credits pending>
 //! ```
 //!
-//! One `total` line a ledger, by rising number. Lines from `identity` on are the format's extension lines.
+//! There is one `total` line per ledger, in ascending order. The lines from `identity` on are the format's
+//! extension lines.
 
 #[allow(deprecated, reason = "programs written for release 0.2.0 know them by these names")]
 pub use crate::released::{LedgerTotals, Sum};
@@ -23,17 +25,17 @@ use crate::tree::TreeHead;
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use std::fmt::Write as _;
 
-/// Ledgers listed in one digest.
+/// Maximum number of ledgers listed in one digest.
 pub const TOTALS_MAX: usize = 4_096;
-/// A sum has at most so many digits: 2^32 accounts of 2^128 each need 49.
+/// Maximum number of digits in a sum. 2^32 accounts of 2^128 each need 49.
 const SUM_DIGITS_MAX: usize = 78;
 
-/// A sum of balances in minor units; may pass 128 bits.
+/// A sum of balances in minor units, which may exceed 128 bits.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DecimalSum(String);
 
 impl DecimalSum {
-    /// From its decimal digits.
+    /// Parses decimal digits.
     pub fn parse(text: &str) -> Option<Self> {
         (is_decimal(text) && text.len() <= SUM_DIGITS_MAX).then(|| Self(text.to_owned()))
     }
@@ -45,49 +47,49 @@ impl std::fmt::Display for DecimalSum {
     }
 }
 
-/// One ledger's line.
+/// The totals of one ledger.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DigestTotals {
-    /// Its number, a currency or an asset.
+    /// The ledger's number: a currency or an asset.
     pub ledger: u32,
-    /// How many accounts it has.
+    /// Number of accounts.
     pub accounts: u64,
-    /// Over all accounts.
+    /// The posted debits of all accounts.
     pub debits_posted: DecimalSum,
-    /// Over all accounts.
+    /// The posted credits of all accounts.
     pub credits_posted: DecimalSum,
-    /// Over all accounts.
+    /// The pending debits of all accounts.
     pub debits_pending: DecimalSum,
-    /// Over all accounts.
+    /// The pending credits of all accounts.
     pub credits_pending: DecimalSum,
 }
 
-/// See the module's words.
+/// A digest of a shard's history. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Digest {
     /// `<name>/shard/<number>`.
     pub origin: String,
-    /// Size and root of the tree.
+    /// The size and root of the tree.
     pub head: TreeHead,
-    /// Which directory.
+    /// The identity of the ledger directory.
     pub identity: u64,
-    /// `yyyy-mm-dd`, where the books have one.
+    /// The business date as `yyyy-mm-dd`, if the ledger has one.
     pub date: Option<String>,
-    /// Nanoseconds.
+    /// The timestamp of the last command, in nanoseconds.
     pub clock: u64,
-    /// SHA-256 of all the books.
+    /// SHA-256 of the entire ledger state.
     pub books: Option<[u8; 32]>,
-    /// By rising ledger.
+    /// The totals, in ascending order of ledger.
     pub totals: Vec<DigestTotals>,
 }
 
-/// The first line of a digest.
+/// Returns the first line of a digest.
 pub fn origin(name: &str, shard: u32) -> String {
     format!("{name}/shard/{shard}")
 }
 
 impl Digest {
-    /// The text that is signed.
+    /// Returns the text to be signed.
     pub fn to_text(&self) -> String {
         let mut out = format!("{}\n{}\n{}\n", self.origin, self.head.size, self.head.root);
         let date = self.date.as_deref().unwrap_or("none");
@@ -110,15 +112,15 @@ impl Digest {
         out
     }
 
-    /// The signed note.
+    /// Signs the digest and returns the signed note.
     pub fn sign(&self, key: &SigningKey) -> String {
         key.sign(&self.to_text())
     }
 
-    /// Opens a signed digest: the signature is checked before anything that it says is believed.
+    /// Verifies and parses a signed digest. The signature is checked before any of the content is trusted.
     ///
     /// # Errors
-    /// Any [`ProofFault`] of notes and digests.
+    /// Returns a [`ProofError`] if the note or the digest is invalid.
     pub fn open(note: &str, key: &PublicKey) -> Result<Self, ProofError> {
         Self::open_at(note, 1, key)
     }
@@ -138,16 +140,17 @@ impl Digest {
         Ok(digest)
     }
 
-    /// What a note says without a look at its signatures: for a caller that has the ledger that it speaks of.
+    /// Parses a note without verifying its signatures, for a caller that has the ledger that the note
+    /// describes.
     ///
     /// # Errors
-    /// [`ProofFault::Malformed`], [`ProofFault::Spelling`].
+    /// Returns [`ProofError::Malformed`] or [`ProofError::Spelling`] if the text is invalid.
     pub fn read_unchecked(note: &str) -> Result<Self, ProofError> {
         let blank = note.find("\n\n").ok_or(ProofError::UnknownKind)?;
         Self::parse(&note[..=blank], 1)
     }
 
-    /// Whose history it is: origin and directory.
+    /// Returns the origin and directory identity, for use in messages.
     pub(crate) fn describe_origin(&self) -> String {
         format!("{} (identity {:016x})", self.origin, self.identity)
     }
@@ -188,7 +191,7 @@ impl Digest {
                 Extension::Total(_) => return Err(ProofError::Spelling),
             }
         }
-        // Whatever was read in a second spelling (capital digits, say) is refused here.
+        // Reject any non-canonical encoding, such as upper-case hexadecimal digits.
         if digest.to_text() == text { Ok(digest) } else { Err(ProofError::Spelling) }
     }
 }

@@ -1,48 +1,48 @@
-//! Why a file proves nothing, each reason by its name.
+//! The reasons why verification of a digest or proof fails.
 
 use crate::hash::TreeHash;
 
-/// See the module's words.
+/// An error from verifying a digest or proof.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ProofError {
-    /// The file is of no kind that is known.
+    /// The file's kind is unknown.
     #[error("this is neither a digest nor a proof: its first line would say so")]
     UnknownKind,
-    /// A line is not what stands in its place.
+    /// A line does not have the expected content.
     #[error("line {line}: {what} is expected here")]
     Malformed {
-        /// Counted from one.
+        /// The 1-based line number.
         line: usize,
-        /// What should stand there.
+        /// The expected content.
         what: &'static str,
     },
-    /// The text says what a digest says, but not as it is written.
+    /// The text parses but is not in canonical form.
     #[error("the file is not written as its format asks: an accepted file has one spelling only")]
     Spelling,
-    /// A key is not one.
+    /// A key is invalid.
     #[error("the key is none of ours: {what}")]
     Key {
-        /// What is wrong with it.
+        /// The reason why it is invalid.
         what: &'static str,
     },
-    /// The key did not sign.
+    /// The digest was not signed with this key.
     #[error("the digest is not signed by the key {wanted}; it is signed by {found}")]
     OtherKey {
-        /// Name and number of the key asked for.
+        /// The name and id of the expected key.
         wanted: String,
-        /// Those of the keys that did.
+        /// The names and ids of the keys that signed.
         found: String,
     },
-    /// The signature is not of this text.
+    /// The signature does not match the text.
     #[error("the signature of {name} does not hold: the digest or the signature was changed after signing")]
     Signature {
         /// The key's name.
         name: String,
     },
-    /// The digest is of a ledger that the key does not speak for.
+    /// The digest belongs to a ledger other than the key's.
     #[error("the digest is of {origin}, which is not a shard of {name}, the key's ledger")]
     Origin {
-        /// Whose digest it is.
+        /// The digest's origin.
         origin: String,
         /// The key's name.
         name: String,
@@ -50,7 +50,7 @@ pub enum ProofError {
     /// Debits and credits of a ledger differ.
     #[error("ledger {ledger}: the digest's debits and credits differ")]
     Unbalanced {
-        /// Which one.
+        /// The unbalanced ledger.
         ledger: u32,
     },
     /// The tree has no such leaf.
@@ -61,59 +61,59 @@ pub enum ProofError {
         /// The tree's size.
         size: u64,
     },
-    /// The path is longer or shorter than the tree is high.
+    /// The path's length does not match the tree's height.
     #[error("the path has not as many hashes as a tree of this size asks for")]
     PathLength,
-    /// The path leads elsewhere.
+    /// The path leads to a different root.
     #[error(
         "the record is not in the digest's history: record and path lead to root {found}, the digest has {stated}; \
          the record, its number or the path was changed"
     )]
     RecordNotInTree {
-        /// Where the path led.
+        /// The root computed from the path.
         found: TreeHash,
         /// The digest's root.
         stated: TreeHash,
     },
-    /// They are in the wrong order.
+    /// The digests are in the wrong order.
     #[error("the older digest covers {older} records, more than the newer one's {newer}")]
     OlderIsLarger {
-        /// Records.
+        /// Number of records in the older digest.
         older: u64,
-        /// Records.
+        /// Number of records in the newer digest.
         newer: u64,
     },
-    /// Same size, different roots: two histories were signed.
+    /// The digests have the same size but different roots, so two different histories were signed.
     #[error(
         "both digests cover {size} records and have different roots: two histories were signed; keep both as evidence"
     )]
     TwoHistories {
-        /// Records.
+        /// Number of records in both digests.
         size: u64,
     },
-    /// The newer history does not begin with the older one.
+    /// The older history is not a prefix of the newer one.
     #[error(
         "the path does not show that the history of {newer} records begins with that of {older}: \
          a digest or the path was changed, or history was rewritten"
     )]
     NotAnExtension {
-        /// Records.
+        /// Number of records in the older digest.
         older: u64,
-        /// Records.
+        /// Number of records in the newer digest.
         newer: u64,
     },
-    /// They are of two ledgers.
+    /// The digests belong to different ledgers.
     #[error("the digests are of two ledgers: {older} and {newer}")]
     TwoLedgers {
-        /// Origin and identity.
+        /// The older digest's origin and identity.
         older: String,
-        /// Origin and identity.
+        /// The newer digest's origin and identity.
         newer: String,
     },
-    /// The newer digest has the earlier date or clock.
+    /// The newer digest has an earlier date or clock.
     #[error("the newer digest's {what} is before the older one's")]
     GoesBack {
-        /// Business date or clock.
+        /// The field concerned: the business date or the clock.
         what: &'static str,
     },
 }

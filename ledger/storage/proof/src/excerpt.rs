@@ -1,7 +1,7 @@
-//! An excerpt of history: records that follow each other, none left out, proved against a signed digest.
+//! An excerpt of history: consecutive records without gaps, proved against a signed digest.
 //!
-//! One record says what was done; who asked for it stands in a record before it. So this file holds all from the one to the
-//! other, and its reader knows that nobody else was named in between.
+//! One record shows what was done, and an earlier record identifies the caller. An excerpt contains every
+//! record from one to the other, so the reader can verify that no other caller was recorded in between.
 //!
 //! ```text
 //! fen/excerpt@v1
@@ -13,7 +13,7 @@
 //! the digest, signed
 //! ```
 //!
-//! Limit: [`NEIGHBOURS_MAX`] records; a name is told anew more often.
+//! Limit: [`NEIGHBOURS_MAX`] records. The caller's name is recorded again at shorter intervals than that.
 
 use crate::digest::Digest;
 use crate::error::ProofError;
@@ -25,26 +25,26 @@ use std::fmt::Write as _;
 
 const KIND: &str = "fen/excerpt@v1";
 
-/// See the module.
+/// A proven excerpt of history. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Excerpt {
-    /// The number of the first record in the journal, counted from zero.
+    /// The 0-based journal number of the first record.
     pub first: u64,
-    /// All records from there on.
+    /// The consecutive records, starting with that one.
     pub records: Vec<[u8; RECORD_BYTES]>,
-    /// As [`neighbours`](crate::tree::neighbours) orders it.
+    /// The proof path, in the order used by [`neighbours`](crate::tree::neighbours).
     pub path: Vec<TreeHash>,
     /// The signed digest.
     pub note: String,
 }
 
 impl Excerpt {
-    /// Whether a file says that it is one.
+    /// Returns whether a file's first line declares it to be an excerpt.
     pub fn is_one(text: &str) -> bool {
         text.lines().next() == Some(KIND)
     }
 
-    /// The file.
+    /// Returns the text of the file.
     pub fn to_text(&self) -> String {
         let mut out = format!("{KIND}\nfirst {}\nrecords {}\n", self.first, self.records.len());
         for record in &self.records {
@@ -55,10 +55,10 @@ impl Excerpt {
         out + &self.note
     }
 
-    /// Checks a file; with it, the digest that it is proved against.
+    /// Verifies a file and returns the excerpt with the digest that it is proved against.
     ///
     /// # Errors
-    /// Any [`ProofFault`]: then the file proves nothing.
+    /// Returns a [`ProofError`] if verification fails. The file then proves nothing.
     pub fn check(text: &str, key: &PublicKey) -> Result<(Self, Digest), ProofError> {
         let (head, note, note_line) = split(text, 1)?;
         let mut lines = TextLines::new(head, 1);

@@ -1,4 +1,4 @@
-//! The files that travel: a digest, an inclusion proof (c2sp.org/tlog-proof), a consistency proof.
+//! The exchanged file formats: a digest, an inclusion proof (c2sp.org/tlog-proof) and a consistency proof.
 //!
 //! ```text
 //! c2sp.org/tlog-proof@v1             fen/consistency-proof@v1
@@ -16,55 +16,55 @@ use crate::text::{TextLines, base64, from_base64, hash, leaf_count};
 use crate::tree::{TreeHash, check_consistency, check_inclusion};
 use std::fmt::Write as _;
 
-/// A record of the journal, as it is hashed.
+/// The size of a journal record, as it is hashed.
 pub const RECORD_BYTES: usize = 128;
 
 const INCLUSION: &str = "c2sp.org/tlog-proof@v1";
 const CONSISTENCY: &str = "fen/consistency-proof@v1";
 
-/// That a record is in a digest's history.
+/// A proof that a record is in a digest's history.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Inclusion {
     /// The record's bytes.
     pub record: [u8; RECORD_BYTES],
-    /// Its number in the journal, counted from zero.
+    /// The record's 0-based number in the journal.
     pub index: u64,
-    /// From its sibling up to a child of the root.
+    /// The proof path, from the record's sibling up to a child of the root.
     pub path: Vec<TreeHash>,
     /// The signed digest.
     pub note: String,
 }
 
-/// That a digest's history begins with an older one's.
+/// A proof that a digest's history extends an older digest's history.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Consistency {
-    /// As RFC 6962 orders it.
+    /// The proof path, in RFC 6962 order.
     pub path: Vec<TreeHash>,
-    /// Signed.
+    /// The older signed digest.
     pub older: String,
-    /// Signed.
+    /// The newer signed digest.
     pub newer: String,
 }
 
-/// What a file has proved.
+/// The statement proved by a verified file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Checked {
-    /// The key signed this.
+    /// The key signed this digest.
     Digest(Digest),
     /// The record is in the digest's history.
     Inclusion {
         /// The record's bytes.
         record: Box<[u8; RECORD_BYTES]>,
-        /// Its number in the journal.
+        /// The record's number in the journal.
         index: u64,
-        /// Signed.
+        /// The verified digest.
         digest: Digest,
     },
-    /// The newer digest's history begins with the older one's.
+    /// The newer digest's history extends the older one's.
     Consistency {
-        /// Signed.
+        /// The older verified digest.
         older: Digest,
-        /// Signed.
+        /// The newer verified digest.
         newer: Digest,
     },
 }
@@ -85,7 +85,8 @@ pub(crate) fn read_path(lines: &mut TextLines<'_>) -> Result<Vec<TreeHash>, Proo
     Ok(path)
 }
 
-/// The part up to the first blank line, the rest, and the line where the rest begins.
+/// Splits text at the first blank line. Returns the part before it, the rest, and the line number at which
+/// the rest starts.
 pub(crate) fn split(text: &str, first_line: usize) -> Result<(&str, &str, usize), ProofError> {
     let lines = |part: &str| first_line + part.matches('\n').count();
     let malformed =
@@ -95,7 +96,7 @@ pub(crate) fn split(text: &str, first_line: usize) -> Result<(&str, &str, usize)
 }
 
 impl Inclusion {
-    /// The file.
+    /// Returns the text of the file.
     pub fn to_text(&self) -> String {
         let mut out = format!("{INCLUSION}\nextra {}\nindex {}\n", base64(&self.record), self.index);
         write_path(&self.path, &mut out);
@@ -124,7 +125,7 @@ impl Inclusion {
 }
 
 impl Consistency {
-    /// The file.
+    /// Returns the text of the file.
     pub fn to_text(&self) -> String {
         let mut out = format!("{CONSISTENCY}\n");
         write_path(&self.path, &mut out);
@@ -136,7 +137,7 @@ impl Consistency {
         let mut lines = TextLines::new(head, 1);
         lines.take("the kind of proof", Some)?;
         let path = read_path(&mut lines)?;
-        // A digest has one blank line; the next one ends it.
+        // A digest contains one blank line, and the next blank line ends it.
         let (older_text, rest, signature_line) = split(notes, older_line)?;
         let (signatures, newer, newer_line) = split(rest, signature_line)?;
         let older = format!("{older_text}\n{signatures}");
@@ -152,7 +153,7 @@ impl Consistency {
     }
 }
 
-/// Whether the newer digest can be a later one of the same ledger.
+/// Checks that the newer digest can be a later digest of the same ledger.
 fn check_successor(older: &Digest, newer: &Digest) -> Result<(), ProofError> {
     if (&older.origin, older.identity) != (&newer.origin, newer.identity) {
         return Err(ProofError::TwoLedgers { older: older.describe_origin(), newer: newer.describe_origin() });
@@ -163,17 +164,17 @@ fn check_successor(older: &Digest, newer: &Digest) -> Result<(), ProofError> {
     if newer.clock < older.clock {
         return Err(ProofError::GoesBack { what: "clock" });
     }
-    // Dates of one length compare as texts do; books that had one never lose it.
+    // Dates of equal length compare correctly as strings, and a ledger that has a date never loses it.
     if newer.date < older.date {
         return Err(ProofError::GoesBack { what: "business date" });
     }
     Ok(())
 }
 
-/// Checks a file of any kind.
+/// Verifies a file of any kind.
 ///
 /// # Errors
-/// Any [`ProofFault`]: then the file proves nothing.
+/// Returns a [`ProofError`] if verification fails. The file then proves nothing.
 pub fn check(text: &str, key: &PublicKey) -> Result<Checked, ProofError> {
     match text.lines().next() {
         Some(INCLUSION) => Inclusion::check(text, key),

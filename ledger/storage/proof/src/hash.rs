@@ -1,4 +1,4 @@
-//! Hashes of a Merkle tree, as [`tree`](crate::tree) makes them.
+//! The hashes of a Merkle tree, as computed by [`tree`](crate::tree).
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,22 +14,22 @@ impl TreeHash {
         Self(bytes)
     }
 
-    /// The 32 bytes.
+    /// Returns the 32 bytes.
     pub const fn bytes(&self) -> &[u8; 32] {
         &self.0
     }
 
-    /// Of the tree without leaves.
+    /// Returns the hash of the empty tree.
     pub fn empty() -> Self {
         Self(Sha256::digest(b"").into())
     }
 
-    /// Of a leaf.
+    /// Returns the hash of a leaf.
     pub fn leaf(data: &[u8]) -> Self {
         Self(Sha256::new().chain_update([0]).chain_update(data).finalize().into())
     }
 
-    /// Of a node above two others.
+    /// Returns the hash of an interior node from its two children.
     pub fn node(left: &Self, right: &Self) -> Self {
         Self(Sha256::new().chain_update([1]).chain_update(left.0).chain_update(right.0).finalize().into())
     }

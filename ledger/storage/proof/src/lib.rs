@@ -1,20 +1,22 @@
-//! Proofs about a ledger's history that a third party checks alone: with the bank's public key and this crate (or
-//! fifty lines of any other language), without the ledger and without trust in the bank's machine.
+//! Proofs about a ledger's history that a third party can verify independently, with only the bank's public
+//! key and this crate (or fifty lines in any other language). Verification needs neither the ledger nor trust
+//! in the bank's machine.
 //!
-//! The journal's records are the leaves of one Merkle tree as RFC 6962 and RFC 9162 describe it ([`tree`]). Its head
-//! is written into a *digest*, a signed text ([`note`], [`digest`]); the holder of a day's digest can later be
-//! shown that a record was part of it ([`Inclusion`]), with all records before it that say who asked ([`Excerpt`]), and that a later
-//! digest only adds to it ([`Consistency`]).
-//! `ledger/storage/proof/FORMAT.md` describes every byte; `ledger/storage/proof/check` holds a second implementation in Python.
+//! The journal's records are the leaves of one Merkle tree, as described in RFC 6962 and RFC 9162 ([`tree`]).
+//! The tree head is written into a *digest*, a signed text ([`note`], [`digest`]). The holder of a day's
+//! digest can later be given proof that a record is included in it ([`Inclusion`]), together with the
+//! preceding records that identify the caller ([`Excerpt`]), and that a later digest only appends to it
+//! ([`Consistency`]). `ledger/storage/proof/FORMAT.md` specifies every byte, and `ledger/storage/proof/check`
+//! contains a second implementation in Python.
 //!
-//! **Invariants.** One tree, one text: every accepted file is the only text that says what it says, so a file with
-//! any one bit changed is refused. Nothing here reads a clock, a disk or a book.
+//! **Invariants.** The encoding is canonical: each statement has exactly one accepted text, so a file with
+//! any single bit flipped is rejected. This crate never reads a clock, a disk or a book.
 //!
-//! Limits: a digest lists up to [`digest::TOTALS_MAX`] ledgers, a note bears up to [`note::SIGNATURES_MAX`]
-//! signatures, a tree has fewer than 2^63 leaves.
+//! Limits: a digest lists up to [`digest::TOTALS_MAX`] ledgers, a note has up to [`note::SIGNATURES_MAX`]
+//! signatures, and a tree has fewer than 2^63 leaves.
 //!
-//! Deliberately absent: where digests are kept and who compares them; witnesses' co-signatures are passed over, not
-//! checked. Tested in `tests/`, which flips every bit of every kind of file.
+//! Out of scope: storing and comparing digests. Witness co-signatures are skipped, not verified. Tested in
+//! `tests/`, which flips every bit of every kind of file.
 
 #[cfg(feature = "ring")]
 pub mod digest;

@@ -1,4 +1,5 @@
-//! Signed notes (c2sp.org/signed-note): a text, a blank line, signature lines. Ed25519 (RFC 8032) by `ring`.
+//! Signed notes (c2sp.org/signed-note): a text, a blank line, then signature lines. Signatures are Ed25519
+//! (RFC 8032), implemented by `ring`.
 //!
 //! ```text
 //! key id        first 4 bytes of SHA-256(name || 0x0A || 0x01 || public key)
@@ -7,7 +8,7 @@
 //! signature     "— " <name> " " <base64 of key id || 64 bytes> newline
 //! ```
 //!
-//! Both spellings of keys are those of the Go module `sumdb/note`, so its tools sign and check these too.
+//! Both key encodings match the Go module `sumdb/note`, so its tools can also sign and verify these notes.
 
 use crate::error::ProofError;
 use crate::text::{base64, from_base64};
@@ -15,13 +16,13 @@ use ring::rand::{SecureRandom as _, SystemRandom};
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
 use sha2::{Digest as _, Sha256};
 
-/// Signatures of one note.
+/// The maximum number of signatures on one note.
 pub const SIGNATURES_MAX: usize = 16;
 const ED25519_KIND: u8 = 1;
 const SIGNATURE_BYTES: usize = 64;
 const PRIVATE: &str = "PRIVATE+KEY+";
 
-/// The number of a key, told beside its name.
+/// The id of a key, which appears next to its name.
 type KeyId = [u8; 4];
 
 fn key_id(name: &str, public: &[u8; 32]) -> KeyId {
@@ -34,13 +35,14 @@ fn hex(id: KeyId) -> String {
     format!("{:08x}", u32::from_be_bytes(id))
 }
 
-/// Names are non-empty and without blanks, pluses and control characters; ours are short.
+/// Returns whether a key name is valid: non-empty, short, and free of whitespace, plus signs and control
+/// characters.
 fn is_valid_name(name: &str) -> bool {
     let is_allowed = |character: char| !character.is_whitespace() && !character.is_control() && character != '+';
     !name.is_empty() && name.len() <= 200 && name.chars().all(is_allowed)
 }
 
-/// Name, id and the 32 bytes of a key as it is written.
+/// Parses an encoded key into its name, id and 32 key bytes.
 fn parse_key(text: &str) -> Option<(&str, &str, [u8; 32])> {
     let (name, rest) = text.split_once('+')?;
     let (id, key) = rest.split_once('+')?;
@@ -54,7 +56,7 @@ fn with_kind(key: &[u8; 32]) -> String {
     base64(&bytes)
 }
 
-/// What checks signatures; may be given to anyone.
+/// A key that verifies signatures. It can be shared publicly.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PublicKey {
     name: String,
@@ -62,10 +64,10 @@ pub struct PublicKey {
 }
 
 impl PublicKey {
-    /// Reads `<name>+<id>+<base64>`; blanks and a newline around it are passed over.
+    /// Parses `<name>+<id>+<base64>`, ignoring surrounding whitespace and newlines.
     ///
     /// # Errors
-    /// [`ProofFault::Key`].
+    /// Returns [`ProofError::Key`] if the text is not a valid public key.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let text = text.trim();
         if text.starts_with(PRIVATE) {
@@ -81,7 +83,7 @@ impl PublicKey {
         Ok(Self { name: name.to_owned(), key })
     }
 
-    /// Whose it is.
+    /// Returns the name of the key's owner.
     pub fn name(&self) -> &str {
         &self.name
     }
@@ -90,7 +92,7 @@ impl PublicKey {
         key_id(&self.name, &self.key)
     }
 
-    /// Name and id, for people.
+    /// Returns the name and id for display.
     fn label(&self) -> String {
         format!("{}+{}", self.name, hex(self.id()))
     }
@@ -102,7 +104,7 @@ impl std::fmt::Display for PublicKey {
     }
 }
 
-/// What signs; the operator's own file, never in the books.
+/// A key that signs notes. The operator keeps it in a separate file, and it is never stored in the ledger.
 pub struct SigningKey {
     public: PublicKey,
     seed: [u8; 32],
@@ -110,10 +112,11 @@ pub struct SigningKey {
 }
 
 impl SigningKey {
-    /// A new key from the system's random numbers. `name` says whose it is, such as `ledger.bank.example/retail`.
+    /// Generates a key with the system's random number generator. `name` identifies the owner, such as
+    /// `ledger.bank.example/retail`.
     ///
     /// # Errors
-    /// [`ProofFault::Key`], where the name cannot be one or the system has no random numbers.
+    /// Returns [`ProofError::Key`] if the name is invalid or the random number generator fails.
     pub fn generate(name: &str) -> Result<Self, ProofError> {
         let mut seed = [0; 32];
         let filled = SystemRandom::new().fill(&mut seed);
@@ -121,10 +124,10 @@ impl SigningKey {
         Self::from_seed(name, seed)
     }
 
-    /// The key that a seed stands for.
+    /// Derives a key from a seed.
     ///
     /// # Errors
-    /// [`ProofFault::Key`], where the name cannot be one.
+    /// Returns [`ProofError::Key`] if the name is invalid.
     pub fn from_seed(name: &str, seed: [u8; 32]) -> Result<Self, ProofError> {
         if !is_valid_name(name) {
             return Err(ProofError::Key { what: "a name is 1 to 200 bytes without blanks and pluses" });
@@ -136,10 +139,10 @@ impl SigningKey {
         Ok(Self { public: PublicKey { name: name.to_owned(), key }, seed, pair })
     }
 
-    /// Reads `PRIVATE+KEY+<name>+<id>+<base64>`.
+    /// Parses `PRIVATE+KEY+<name>+<id>+<base64>`.
     ///
     /// # Errors
-    /// [`ProofFault::Key`].
+    /// Returns [`ProofError::Key`] if the text is not a valid signing key.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
         let message = "a signing key is written PRIVATE+KEY+<name>+<id>+<base64>, on one line";
         let rest = text.trim().strip_prefix(PRIVATE);
@@ -151,20 +154,20 @@ impl SigningKey {
         Ok(key)
     }
 
-    /// The text to keep, in a file that only the signer reads.
+    /// Encodes the private key, for storage in a file that only the signer can read.
     pub fn to_secret_text(&self) -> String {
         format!("{PRIVATE}{}+{}", self.public.label(), with_kind(&self.seed))
     }
 
-    /// What others check with.
+    /// Returns the public key that verifies this key's signatures.
     pub fn public(&self) -> &PublicKey {
         &self.public
     }
 
-    /// The signed note of a text that ends with a newline.
+    /// Signs a text that ends with a newline and returns the signed note.
     ///
     /// # Panics
-    /// Where it does not.
+    /// Panics if the text does not end with a newline.
     pub fn sign(&self, text: &str) -> String {
         assert!(text.ends_with('\n'), "a note's text ends with a newline");
         let mut signature = Vec::with_capacity(4 + SIGNATURE_BYTES);
@@ -193,12 +196,12 @@ fn parse_signature(line: &str) -> Option<Signature<'_>> {
     is_valid_name(name).then(|| Signature { name, id: *id, bytes: bytes.to_vec() })
 }
 
-/// The text of a note that the key has signed.
+/// Verifies that `key` signed a note and returns its text.
 ///
-/// `first_line` is where the note begins in its file, for faults.
+/// `first_line` is the line on which the note starts in its file, for error messages.
 ///
 /// # Errors
-/// [`ProofFault::Malformed`], [`ProofFault::OtherKey`], [`ProofFault::Signature`].
+/// Returns [`ProofError::Malformed`], [`ProofError::OtherKey`] or [`ProofError::Signature`].
 pub fn open<'a>(note: &'a str, first_line: usize, key: &PublicKey) -> Result<&'a str, ProofError> {
     let malformed = |line, message| ProofError::Malformed { line, what: message };
     let line_of = |offset: usize| first_line + note[..offset].matches('\n').count();

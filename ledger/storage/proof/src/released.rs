@@ -1,4 +1,4 @@
-//! What earlier releases called by other names, for programs that were written for them. Each stands where it stood.
+//! Deprecated aliases for programs written against earlier releases. Each is exported at its original path.
 
 /// The name of [`TreeHead`](crate::tree::TreeHead) in release 0.2.0.
 #[deprecated(note = "it is called `TreeHead`")]

@@ -1,5 +1,4 @@
-//! Texts that can be written in one way only: numbers without leading zeros, base64 with its padding and no spare
-//! bits.
+//! Canonical text encodings: numbers without leading zeros, and base64 with padding and no spare bits.
 
 use crate::error::ProofError;
 use crate::hash::TreeHash;
@@ -11,12 +10,12 @@ pub(crate) fn base64(bytes: &[u8]) -> String {
     STANDARD.encode(bytes)
 }
 
-/// Strict: the engine refuses spare bits that are not zero and missing padding.
+/// Decodes strictly: non-zero trailing bits and missing padding are rejected.
 pub(crate) fn from_base64<const N: usize>(text: &str) -> Option<[u8; N]> {
     STANDARD.decode(text).ok()?.try_into().ok()
 }
 
-/// Whether the text is a decimal number as it is written here.
+/// Returns whether the text is a canonical decimal number.
 pub(crate) fn is_decimal(text: &str) -> bool {
     let digits = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
     digits && (text == "0" || !text.starts_with('0'))
@@ -34,15 +33,15 @@ pub(crate) fn hash(text: &str) -> Option<TreeHash> {
     from_base64(text).map(TreeHash::new)
 }
 
-/// Lines with their numbers, for faults that name the place.
+/// A line reader that tracks line numbers for error messages.
 pub(crate) struct TextLines<'a> {
-    /// Of the file.
+    /// The line number within the file.
     number: usize,
     rest: std::iter::Peekable<std::str::Lines<'a>>,
 }
 
 impl<'a> TextLines<'a> {
-    /// The first line of `text` is line `first` of the file.
+    /// Creates a reader in which the first line of `text` is line `first` of the file.
     pub(crate) fn new(text: &'a str, first: usize) -> Self {
         Self { number: first, rest: text.lines().peekable() }
     }
@@ -51,7 +50,7 @@ impl<'a> TextLines<'a> {
         self.rest.peek().is_none()
     }
 
-    /// The next line as `read` understands it.
+    /// Consumes the next line and parses it with `read`.
     pub(crate) fn take<T>(
         &mut self,
         expected: &'static str,

@@ -1,15 +1,16 @@
-//! The Merkle tree of RFC 6962, section 2 (the same in RFC 9162): its hashes, its proofs, and their checks.
+//! The Merkle tree of RFC 6962, section 2 (unchanged in RFC 9162): its hashes, its proofs and their
+//! verification.
 //!
 //! ```text
 //! leaf = SHA-256(0x00 || data)      node = SHA-256(0x01 || left || right)      empty tree = SHA-256("")
 //! ```
 //!
-//! A tree of n leaves splits at the largest power of two below n. So every run of 2^k leaves that begins at a
-//! multiple of 2^k is a whole subtree for ever, whatever comes after it: who keeps the hashes of some of these
-//! ([`Subtrees`]) can answer for all.
+//! A tree of n leaves splits at the largest power of two below n. Every run of 2^k leaves that starts at a
+//! multiple of 2^k is therefore permanently a perfect subtree, whatever is appended later. Storing the hashes
+//! of some of these ([`Subtrees`]) is enough to compute all others.
 //!
-//! **Invariants.** Makers and checkers are written from the two different descriptions that the RFCs give of them
-//! (recursive and by bits) and are held against each other by tests.
+//! **Invariants.** Proof generation and verification follow the two different descriptions in the RFCs
+//! (recursive and bitwise), and tests check them against each other.
 
 use crate::error::ProofError;
 pub use crate::hash::TreeHash;
@@ -17,28 +18,28 @@ pub use crate::hash::TreeHash;
 pub use crate::released::Head;
 use std::ops::Range;
 
-/// A tree has fewer leaves than this.
+/// The exclusive upper bound on the number of leaves in a tree.
 pub const LEAVES_MAX: u64 = 1 << 63;
 
-/// The most leaves that one proof is made for at once.
+/// The maximum number of leaves covered by one proof.
 pub const NEIGHBOURS_MAX: usize = 1 << 15;
 
-/// Who knows the hashes of whole subtrees.
+/// A source of the hashes of perfect subtrees.
 pub trait Subtrees {
-    /// Why a hash could not be had.
+    /// The error returned when a hash is unavailable.
     type Fault;
 
-    /// The hash over the 2^`level` leaves that begin with leaf `index` * 2^`level`.
+    /// Returns the hash of the 2^`level` leaves that start at leaf `index` * 2^`level`.
     fn whole(&mut self, level: u32, index: u64) -> Result<TreeHash, Self::Fault>;
 }
 
-/// The largest power of two below `length`, which is at least 2.
+/// Returns the largest power of two below `length`, which must be at least 2.
 fn split(length: u64) -> u64 {
     assert!(length >= 2, "only what has two leaves is split");
     1 << (length - 1).ilog2()
 }
 
-/// The hash over the leaves from `first` up to `end`, a range that the tree's own splits lead to.
+/// Returns the hash of the leaves from `first` up to `end`. The range must result from the tree's own splits.
 fn range_hash<S: Subtrees>(trees: &mut S, first: u64, end: u64) -> Result<TreeHash, S::Fault> {
     let length = end - first;
     if length.is_power_of_two() {
@@ -50,15 +51,16 @@ fn range_hash<S: Subtrees>(trees: &mut S, first: u64, end: u64) -> Result<TreeHa
     Ok(TreeHash::node(&left, &range_hash(trees, middle, end)?))
 }
 
-/// The root of the tree of the first `size` leaves.
+/// Returns the root of the tree of the first `size` leaves.
 pub fn root<S: Subtrees>(trees: &mut S, size: u64) -> Result<TreeHash, S::Fault> {
     if size == 0 { Ok(TreeHash::empty()) } else { range_hash(trees, 0, size) }
 }
 
-/// The inclusion proof of leaf `index` in the tree of `size` leaves: from its sibling up to a child of the root.
+/// Returns the inclusion proof of leaf `index` in the tree of `size` leaves, from its sibling up to a child
+/// of the root.
 ///
 /// # Panics
-/// Where the tree has no such leaf.
+/// Panics if the tree has no such leaf.
 pub fn inclusion<S: Subtrees>(trees: &mut S, index: u64, size: u64) -> Result<Vec<TreeHash>, S::Fault> {
     assert!(index < size, "a proof is made for a leaf of the tree");
     let (mut first, mut end, mut path) = (0, size, Vec::new());
@@ -76,11 +78,12 @@ pub fn inclusion<S: Subtrees>(trees: &mut S, index: u64, size: u64) -> Result<Ve
     Ok(path)
 }
 
-/// What leads from neighbouring leaves to the root of the tree of `size` leaves: level by level from the leaves up, the
-/// hash to their left, then the one to their right, where there is one. For one leaf it is its inclusion proof.
+/// Returns the proof for a range of adjacent leaves in the tree of `size` leaves. For each level from the
+/// leaves up, it has the hash to their left and then the hash to their right, if these exist. For a single
+/// leaf, it equals the inclusion proof.
 ///
 /// # Panics
-/// Where there is no leaf among them, or the tree has not all of them.
+/// Panics if the range is empty or extends beyond the tree.
 pub fn neighbours<S: Subtrees>(
     trees: &mut S,
     leaves: &Range<u64>,
@@ -104,10 +107,10 @@ pub fn neighbours<S: Subtrees>(
     Ok(path)
 }
 
-/// The consistency proof between the trees of `older` and of `newer` leaves.
+/// Returns the consistency proof between the trees of `older` and `newer` leaves.
 ///
 /// # Panics
-/// Where the older tree is the larger one.
+/// Panics if the older tree is larger than the newer one.
 pub fn consistency<S: Subtrees>(trees: &mut S, older: u64, newer: u64) -> Result<Vec<TreeHash>, S::Fault> {
     assert!(older <= newer, "a tree grows");
     let mut path = Vec::new();
@@ -115,7 +118,8 @@ pub fn consistency<S: Subtrees>(trees: &mut S, older: u64, newer: u64) -> Result
         return Ok(path);
     }
     let (mut first, mut end, mut rest) = (0, newer, older);
-    // The checker has the older root itself; any other whole subtree of the older tree must be told.
+    // The verifier already has the older root. Any other perfect subtree of the older tree must be included
+    // in the proof.
     let mut is_known = true;
     while rest < end - first {
         let middle = first + split(end - first);
@@ -136,14 +140,16 @@ pub fn consistency<S: Subtrees>(trees: &mut S, older: u64, newer: u64) -> Result
     Ok(path)
 }
 
-/// Where a path has come to: a leaf's (or subtree's) number and the last number, at one level of the tree.
+/// A position on a proof path: the index of a leaf or subtree, and the last index at the same level of the
+/// tree.
 struct PathCursor {
     position: u64,
     last: u64,
 }
 
 impl PathCursor {
-    /// Whether the next hash of the path stands to the left; goes up to the level where that is decided.
+    /// Returns whether the next hash of the path is a left sibling, after ascending to the level that
+    /// determines this.
     fn is_left(&mut self) -> bool {
         if self.position & 1 == 1 {
             return true;
@@ -151,7 +157,7 @@ impl PathCursor {
         if self.position != self.last {
             return false;
         }
-        // The right edge: levels at which there is no sibling are passed.
+        // On the right edge, skip the levels that have no sibling.
         while self.position != 0 && self.position & 1 == 0 {
             self.up();
         }
@@ -164,10 +170,10 @@ impl PathCursor {
     }
 }
 
-/// Checks an inclusion proof (RFC 9162, section 2.1.3.2).
+/// Verifies an inclusion proof (RFC 9162, section 2.1.3.2).
 ///
 /// # Errors
-/// [`ProofFault::IndexBeyondTree`], [`ProofFault::PathLength`], [`ProofFault::RecordNotInTree`].
+/// Returns [`ProofError::IndexBeyondTree`], [`ProofError::PathLength`] or [`ProofError::RecordNotInTree`].
 pub fn check_inclusion(
     leaf: &TreeHash,
     index: u64,
@@ -193,10 +199,10 @@ pub fn check_inclusion(
     if hash == *root { Ok(()) } else { Err(ProofError::RecordNotInTree { found: hash, stated: *root }) }
 }
 
-/// Checks that these are the leaves from number `first` on, as [`neighbours`] proves it.
+/// Verifies a proof from [`neighbours`] that these are the leaves starting at index `first`.
 ///
 /// # Errors
-/// [`ProofFault::IndexBeyondTree`], [`ProofFault::PathLength`], [`ProofFault::RecordNotInTree`].
+/// Returns [`ProofError::IndexBeyondTree`], [`ProofError::PathLength`] or [`ProofError::RecordNotInTree`].
 pub fn check_neighbours(
     leaves: Vec<TreeHash>,
     first: u64,
@@ -213,7 +219,8 @@ pub fn check_neighbours(
             nodes.insert(0, *steps.next().ok_or(ProofError::PathLength)?);
             position -= 1;
         }
-        // Every second one is a left one; the last of a level may have no sibling, and goes up as it is.
+        // Nodes at even positions are left children. The last node of a level may have no sibling and is
+        // promoted unchanged.
         let is_odd = nodes.len() & 1 == 1;
         if is_odd && position.saturating_add(u64::try_from(nodes.len()).unwrap_or(u64::MAX)) <= end {
             nodes.push(*steps.next().ok_or(ProofError::PathLength)?);
@@ -232,17 +239,17 @@ pub fn check_neighbours(
 /// The size and root of a tree.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TreeHead {
-    /// How many leaves.
+    /// The number of leaves.
     pub size: u64,
-    /// The hash over them.
+    /// The root hash.
     pub root: TreeHash,
 }
 
-/// Checks a consistency proof (RFC 9162, section 2.1.4.2).
+/// Verifies a consistency proof (RFC 9162, section 2.1.4.2).
 ///
 /// # Errors
-/// [`ProofFault::OlderIsLarger`], [`ProofFault::TwoHistories`], [`ProofFault::PathLength`],
-/// [`ProofFault::NotAnExtension`].
+/// Returns [`ProofError::OlderIsLarger`], [`ProofError::TwoHistories`], [`ProofError::PathLength`] or
+/// [`ProofError::NotAnExtension`].
 pub fn check_consistency(older: &TreeHead, newer: &TreeHead, path: &[TreeHash]) -> Result<(), ProofError> {
     if older.size > newer.size {
         return Err(ProofError::OlderIsLarger { older: older.size, newer: newer.size });
@@ -262,7 +269,7 @@ pub fn check_consistency(older: &TreeHead, newer: &TreeHead, path: &[TreeHash]) 
     while cursor.position & 1 == 1 {
         cursor.up();
     }
-    // Where the older tree is one whole subtree, its root is where the path begins, and is not repeated in it.
+    // If the older tree is a perfect subtree, the path starts from its root, which the proof omits.
     let (start, steps) = if older.size.is_power_of_two() {
         (older.root, path)
     } else {
@@ -291,17 +298,17 @@ pub fn check_consistency(older: &TreeHead, newer: &TreeHead, path: &[TreeHash]) 
     Err(ProofError::NotAnExtension { older: older.size, newer: newer.size })
 }
 
-/// All hashes of one whole tree, for a number of leaves that is a power of two.
+/// All hashes of a perfect tree, whose number of leaves is a power of two.
 pub struct PerfectTree {
-    /// The leaves, then the level above, up to the root.
+    /// The levels from the leaves up to the root.
     levels: Vec<Vec<TreeHash>>,
 }
 
 impl PerfectTree {
-    /// Over these leaves' hashes.
+    /// Builds the tree from its leaf hashes.
     ///
     /// # Panics
-    /// Where their number is no power of two.
+    /// Panics if the number of leaves is not a power of two.
     pub fn new(leaves: Vec<TreeHash>) -> Self {
         assert!(leaves.len().is_power_of_two(), "a whole tree has a power of two of leaves");
         let mut levels = vec![leaves];
@@ -312,13 +319,13 @@ impl PerfectTree {
         Self { levels }
     }
 
-    /// The hash over 2^`level` leaves; `None` where there are not so many.
+    /// Returns the hash of a subtree of 2^`level` leaves, or `None` if it is outside the tree.
     pub fn whole(&self, level: u32, index: u64) -> Option<TreeHash> {
         let level = self.levels.get(usize::try_from(level).ok()?)?;
         level.get(usize::try_from(index).ok()?).copied()
     }
 
-    /// The hash over all.
+    /// Returns the root hash.
     pub fn root(&self) -> TreeHash {
         self.levels.last().and_then(|level| level.first()).copied().unwrap_or_else(TreeHash::empty)
     }

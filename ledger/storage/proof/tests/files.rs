@@ -1,4 +1,4 @@
-//! Digests and proofs as files: what is refused and why, every bit flipped, any bytes read.
+//! Tests of digest and proof files: rejections and their reasons, every single-bit flip, and arbitrary input.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -79,7 +79,7 @@ fn excerpt_file(first: u64, count: u64, size: u64) -> Excerpt {
     Excerpt { first, records, path, note: digest(size).sign(&key()) }
 }
 
-/// Whether a file of any kind is accepted.
+/// Returns whether a file of any kind is accepted.
 fn is_accepted(text: &str) -> bool {
     if Excerpt::is_one(text) {
         Excerpt::check(text, key().public()).is_ok()
@@ -146,7 +146,7 @@ fn signature_by_another_key_is_reported() {
         let error = check(&inclusion_file(5, 9).to_text(), other.public()).unwrap_err();
         assert!(matches!(error, ProofError::OtherKey { .. }), "{error}");
     }
-    // A key speaks for its own ledger only.
+    // A key is valid only for its own ledger.
     let unrelated_key = SigningKey::from_seed("other.example", [7; 32]).unwrap();
     let error = check(&digest(3).sign(&unrelated_key), unrelated_key.public()).unwrap_err();
     assert!(matches!(error, ProofError::Origin { .. }), "{error}");
@@ -226,7 +226,8 @@ fn signed_malformed_digest_reports_its_line() {
     assert_eq!(rejection(&key().sign(&capital)), ProofError::Spelling);
 }
 
-/// Every file with any one bit changed is refused: the digest bears one signature, and each text has one spelling.
+/// Flipping any single bit causes rejection, because the digest has one signature and every text has one
+/// canonical encoding.
 #[test]
 fn every_bit_flip_is_detected() {
     let files =

@@ -1,4 +1,5 @@
-//! The tree against RFC 6962's own description of it, and against the roots that every implementation shares.
+//! Tests the tree against the definition in RFC 6962 and against the test vectors common to all
+//! implementations.
 
 #![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
 
@@ -9,7 +10,7 @@ use fen_proof::tree::{
 use fen_proof::{ProofError, TreeHash};
 use proptest::prelude::*;
 
-/// Leaves, and whole subtrees worked out anew for each question.
+/// Leaves whose perfect subtrees are recomputed on every request.
 struct Leaves(Vec<TreeHash>);
 
 impl Subtrees for Leaves {
@@ -26,7 +27,7 @@ fn leaves(count: u64) -> Leaves {
     Leaves((0..count).map(|number| TreeHash::leaf(&number.to_le_bytes())).collect())
 }
 
-/// Section 2.1, word for word.
+/// A literal implementation of section 2.1.
 fn definition(leaves: &[TreeHash]) -> TreeHash {
     match leaves {
         [] => TreeHash::empty(),

@@ -1,7 +1,8 @@
-//! Question: what does a sealed transfer cost, in bytes at rest and in time to seal and to read it?
+//! Measures the cost of a sealed transfer: its size on disk, and the time to seal and to read it.
 //!
-//! Workload: chunks of plain transfers (random amounts below 100,000; one ledger, four codes) between uniformly
-//! drawn accounts; ids rising by one or random over 128 bits. Single thread, medians, page cache warm.
+//! Workload: chunks of plain transfers (random amounts below 100,000, one ledger, four codes) between
+//! uniformly random accounts. Ids are either sequential or random over 128 bits. Single-threaded, median
+//! timings, warm page cache.
 
 use fen_book::{
     Account, AccountFilter, AccountId, AccountSlot, Amount, CHUNK_RECORDS, Chunk, Code, LedgerCode,
@@ -22,7 +23,7 @@ enum Ids {
     Random,
 }
 
-/// Makes chunks from a seed.
+/// A seeded generator of chunks.
 struct Workload {
     seed: u64,
     ids: Ids,
@@ -104,7 +105,7 @@ impl Workload {
     }
 }
 
-/// The median of several timings of the same work.
+/// Returns the median of several timings of the same work.
 fn median(times: usize, mut work: impl FnMut()) -> Duration {
     let mut timings: Vec<Duration> = (0..times)
         .map(|_| {
@@ -161,7 +162,7 @@ fn segments(accounts: u32, ids: Ids) {
     );
 }
 
-/// Seals so many chunks and asks the journal.
+/// Seals `chunks` chunks and benchmarks queries against the journal.
 fn journal(accounts: u32, ids: Ids, chunks: u32) {
     let mut workload = Workload::new(accounts, ids);
     let directory = tempfile::tempdir().expect("a directory for the bench");
@@ -199,7 +200,8 @@ fn journal(accounts: u32, ids: Ids, chunks: u32) {
     println!("  opening: {} us", opening.as_micros());
 }
 
-/// A full page of the statement of an account that has a thousandth of ten million transfers, newest first.
+/// Benchmarks a full statement page, newest first, for an account with one thousandth of ten million
+/// transfers.
 fn page() {
     let mut workload = Workload::new(2_000, Ids::Random);
     let directory = tempfile::tempdir().expect("a directory for the bench");
@@ -274,7 +276,7 @@ fn main() {
         return println!("benches run in release");
     }
     println!("seed 42; one thread; page cache warm; sealing syncs every file");
-    // `segments`, `page` or `journal` asks for that part alone.
+    // The argument `segments`, `page` or `journal` runs only that part.
     let requested: Vec<String> = std::env::args().skip(1).filter(|part| !part.starts_with('-')).collect();
     let is_requested = |part: &str| requested.is_empty() || requested.iter().any(|name| name == part);
     for accounts in [10_000, 1_000_000] {

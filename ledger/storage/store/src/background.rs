@@ -1,21 +1,22 @@
-//! Work that nobody waits for (segments, checkpoints, spare log files, indexes) leaves the way free for what somebody does
-//! wait for: a payment on its way into the log.
+//! Throttling for background work (segments, checkpoints, spare log files, indexes), so that it does not
+//! delay the latency-critical path: writing a payment to the log.
 
 use std::time::{Duration, Instant};
 
-/// The most that it hands to the disk before it lets others have their turn. On a disk of 250 MB/s that is a millisecond, which
-/// is what a write of the log then waits.
+/// The maximum size of a background write before it yields. On a 250 MB/s disk this takes one millisecond,
+/// which bounds the added latency of a log write.
 pub const WRITE_CHUNK_BYTES: usize = 256 << 10;
 
-/// A write that takes longer kept the disk busy, or waited for it.
+/// A write that takes longer than this either kept the disk busy or had to wait for it.
 const PAUSE_THRESHOLD: Duration = Duration::from_micros(200);
 const PAUSE_MAX: Duration = Duration::from_millis(20);
 
-/// How far its threads step back: a tenth of a processor that others want all of.
+/// The nice value of background threads, which gives them about a tenth of a fully contended CPU.
 const NICE: i32 = 10;
 
-/// Writes something, then leaves the disk to others for as long as that took. What a machine may write in a moment is often
-/// limited, and a thread that uses it up keeps all others waiting until the next.
+/// Performs a write, then pauses for as long as it took, to leave the disk to other threads. Write throughput
+/// is often capped per time interval, and a thread that exhausts the quota stalls all others until the next
+/// interval.
 pub fn write_with_pauses<T>(write: impl FnOnce() -> T) -> T {
     let started = Instant::now();
     let written = write();
@@ -26,9 +27,10 @@ pub fn write_with_pauses<T>(write: impl FnOnce() -> T) -> T {
     written
 }
 
-/// Lets everybody else's threads go first where processors are short.
+/// Lowers the calling thread's priority, so that other threads run first when CPUs are contended.
 pub fn lower_priority() {
-    // Of this thread alone, on Linux; elsewhere it would be the whole process's. A program that was started behind others stays there.
+    // On Linux this affects only the calling thread. On other systems it would affect the entire process. A
+    // process started at a lower priority keeps it.
     let has_higher_priority = || rustix::process::getpriority_process(None).is_ok_and(|nice| nice < NICE);
     if cfg!(target_os = "linux") && has_higher_priority() {
         let _may_be_forbidden = rustix::process::setpriority_process(None, NICE);

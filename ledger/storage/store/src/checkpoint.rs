@@ -1,24 +1,28 @@
-//! The checkpoint: the book's tables as pages on disk, replaced all at once, of which only changed pages are written.
+//! Checkpoints: the book's tables stored as pages on disk. A checkpoint is replaced atomically, and only
+//! changed pages are written.
 //!
-//! A directory holds one file of page slots (`pages`) and small manifests that say which page lies in which slots.
-//! A new checkpoint (a [`Draft`]) puts the changed pages into slots that no kept generation uses, makes them durable,
-//! and then swaps in a manifest that names old and new slots together. Nothing that a manifest names is ever
-//! overwritten while that manifest, or a reader of it, is there.
+//! A directory holds one file of page slots (`pages`) and small manifests that map each page to its slots. A
+//! new checkpoint (a [`Draft`]) writes the changed pages to slots that no retained generation uses, makes
+//! them durable, and then swaps in a manifest that references both old and new slots. A slot is never
+//! overwritten while a manifest that references it, or a reader of that manifest, exists.
 //!
 //! **Invariants**
-//! - Opening gives the last checkpoint whose [`Draft::finish`] came back, or one after it; never a mixture.
-//! - Two generations are kept with all their pages. A caller that releases the log only up to the older one can repair a
-//!   damaged page of the newer one from this disk alone: open the older, replay.
-//! - A page is verified by its checksum whenever it is read, a manifest by its own.
-//! - A [`Generation`] can be read as long as someone holds it, however many checkpoints follow.
+//! - Opening returns the last checkpoint whose [`Draft::finish`] returned, or a later one, and never a
+//!   mixture.
+//! - Two generations are retained with all their pages. A caller that truncates the log only up to the older
+//!   one can repair a corrupt page of the newer one from this disk alone, by opening the older one and
+//!   replaying the log.
+//! - Every page is verified against its checksum whenever it is read, and so is every manifest.
+//! - A [`Generation`] remains readable as long as it is held, however many checkpoints follow.
 //!
 //! Limits: pages of [`PAGE_BYTES`], a header of [`HEADER_BYTES_MAX`], 2^32 slots of [`SLOT_BYTES`].
 //!
-//! Deliberately absent: what the pages mean (the header and the tables belong to the caller), giving space of
-//! the slot file back to the file system, and threads: a draft is written by its owner, beside the book.
+//! Deliberately out of scope: the meaning of the pages (the caller owns the header and the tables), returning
+//! space in the slot file to the file system, and threads (the owner writes a draft concurrently with the
+//! book).
 //!
-//! Tested in `checkpoint/tests`: a model, every disk call failing or stopping the machine, flipped bits, arbitrary
-//! bytes as a manifest.
+//! Tested in `checkpoint/tests` against a model, with a failure or crash at every disk call, with bit flips,
+//! and with arbitrary bytes as a manifest.
 
 mod draft;
 mod error;
@@ -39,24 +43,24 @@ use std::sync::{Arc, Weak};
 /// The size of every page.
 pub const PAGE_BYTES: usize = 65_536;
 
-/// Pages are compressed, and lie in slots of so many bytes, as many as each needs.
+/// The size of a slot. A compressed page occupies as many slots as it needs.
 pub const SLOT_BYTES: usize = BLOCK_BYTES;
 
-/// The largest header of a checkpoint.
+/// The maximum size of a checkpoint's header.
 pub const HEADER_BYTES_MAX: usize = 65_536;
 
 /// The file that holds the page slots.
 const PAGES_NAME: &str = "pages";
 
-/// A manifest before it is whole.
+/// The temporary name of a manifest while it is being written.
 const TEMP_MANIFEST_NAME: &str = "MANIFEST.new";
 
-/// Names a page: the table it belongs to and its number there.
+/// Identifies a page by its table and its number within that table.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct PageId {
-    /// Which table; the numbers are the book's.
+    /// The table number, as assigned by the book.
     pub table: u16,
-    /// Which page of it.
+    /// The page number within the table.
     pub page: u32,
 }
 
@@ -66,28 +70,31 @@ pub struct PageStore {
     directory: PathBuf,
     current: Arc<Generation>,
     previous: Option<Arc<Generation>>,
-    /// Generations that someone may still read.
+    /// Generations that may still have readers.
     readers: Vec<Weak<Generation>>,
-    /// The highest generation that ever had a manifest here.
+    /// The highest generation that has ever had a manifest in this directory.
     last_number: u64,
     poison: Option<String>,
 }
 
 impl PageStore {
-    /// Opens the newest checkpoint in `directory`; without one the store is empty, at generation zero.
+    /// Opens the newest checkpoint in `directory`. If there is none, the store is empty and at generation
+    /// zero.
     ///
     /// # Errors
-    /// See [`CheckpointFault`]. If the newest manifest is damaged, [`Self::open_generation`] may open the one before.
+    /// See [`CheckpointError`]. If the newest manifest is corrupt, [`Self::open_generation`] may be able to
+    /// open the previous one.
     pub fn open(disk: Arc<dyn Disk>, directory: &Path) -> Result<Self, CheckpointError> {
         let numbers = Self::prepare(&disk, directory)?;
         let newest = numbers.last().copied();
         Self::open_at(disk, directory, &numbers, newest)
     }
 
-    /// Opens an older checkpoint in the place of the newest; the next one written follows both.
+    /// Opens an older checkpoint instead of the newest. The next checkpoint is numbered after both.
     ///
     /// # Errors
-    /// As [`Self::open`]; [`CheckpointFault::Missing`] if there is no such generation.
+    /// Returns the same errors as [`Self::open`], or [`CheckpointError::Missing`] if the generation does not
+    /// exist.
     pub fn open_generation(
         disk: Arc<dyn Disk>,
         directory: &Path,
@@ -100,10 +107,10 @@ impl PageStore {
         Self::open_at(disk, directory, &numbers, Some(number))
     }
 
-    /// The generations whose manifests are there, oldest first, without opening any.
+    /// Lists the generations that have a manifest, oldest first, without opening any.
     ///
     /// # Errors
-    /// [`CheckpointFault::Disk`].
+    /// Returns [`CheckpointError::Disk`] if the directory cannot be listed.
     pub fn generations(disk: &dyn Disk, directory: &Path) -> Result<Vec<u64>, CheckpointError> {
         let location = directory.display().to_string();
         let names = disk.list(directory).map_err(CheckpointError::disk(&location, "listing"))?;
@@ -134,7 +141,7 @@ impl PageStore {
             Some(number) => load(number)?,
             None => Arc::new(Generation::empty(Arc::clone(&pages))),
         };
-        // A damaged older generation is worth nothing, and no reason to refuse the newer, sound one.
+        // A corrupt older generation is useless, but is no reason to reject the intact newer one.
         let older = numbers.iter().copied().rfind(|older| *older < current.number());
         let previous = older.and_then(|older| load(older).ok());
         let last_number = numbers.last().copied().unwrap_or(0);
@@ -158,45 +165,47 @@ impl PageStore {
         opened.map_err(CheckpointError::disk(PAGES_NAME, "opening"))
     }
 
-    /// The checkpoint that was opened or written last, to be read by any thread for as long as it likes.
+    /// Returns the checkpoint that was last opened or written. Any thread can read it for as long as it holds
+    /// it.
     pub fn current(&mut self) -> Arc<Generation> {
         self.readers.retain(|readers| readers.strong_count() > 0);
         self.readers.push(Arc::downgrade(&self.current));
         Arc::clone(&self.current)
     }
 
-    /// The number of the current checkpoint; zero if there is none yet.
+    /// Returns the number of the current checkpoint, or zero if there is none yet.
     pub fn generation(&self) -> u64 {
         self.current.number()
     }
 
-    /// The number of the checkpoint before, if it is kept.
+    /// Returns the number of the previous checkpoint, if it is retained.
     pub fn previous_generation(&self) -> Option<u64> {
         self.previous.as_ref().map(|previous| previous.number())
     }
 
-    /// The header of the current checkpoint; empty if there is none yet.
+    /// Returns the header of the current checkpoint, which is empty if there is none yet.
     pub fn header(&self) -> &[u8] {
         self.current.header()
     }
 
-    /// The header of the checkpoint before, if it is kept.
+    /// Returns the header of the previous checkpoint, if it is retained.
     pub fn previous_header(&self) -> Option<&[u8]> {
         self.previous.as_ref().map(|previous| previous.header())
     }
 
-    /// Shows every page of the current checkpoint, as [`Generation::load`].
+    /// Visits every page of the current checkpoint, like [`Generation::load`].
     ///
     /// # Errors
-    /// As [`Generation::load`].
+    /// Returns the same errors as [`Generation::load`].
     pub fn load(&self, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
         self.current.load(visit)
     }
 
-    /// Begins the next checkpoint: all pages of the current one, until they are put anew or removed.
+    /// Starts the next checkpoint. It contains all pages of the current one until they are replaced or
+    /// removed.
     ///
     /// # Errors
-    /// [`CheckpointFault::Poisoned`] after a failed write or sync.
+    /// Returns [`CheckpointError::Poisoned`] after a failed write or sync.
     pub fn draft(&mut self) -> Result<Draft<'_>, CheckpointError> {
         if let Some(cause) = &self.poison {
             return Err(CheckpointError::Poisoned { cause: cause.clone() });
@@ -204,20 +213,20 @@ impl PageStore {
         Draft::begin(self)
     }
 
-    /// As [`Self::draft`], in a form that release 0.1.0 reads, too: its pages are not compressed.
+    /// Like [`Self::draft`], but writes uncompressed pages, which release 0.1.0 can also read.
     ///
     /// # Errors
-    /// As [`Self::draft`].
+    /// Returns the same errors as [`Self::draft`].
     pub fn uncompressed_draft(&mut self) -> Result<Draft<'_>, CheckpointError> {
         let mut draft = self.draft()?;
         draft.disable_compression();
         Ok(draft)
     }
 
-    /// Writes the next checkpoint in one go: the pages given, all others as they were.
+    /// Writes the next checkpoint in one call, replacing the given pages and keeping all others.
     ///
     /// # Errors
-    /// As [`Draft::put`] and [`Draft::finish`].
+    /// Returns the same errors as [`Draft::put`] and [`Draft::finish`].
     pub fn write_checkpoint<'p>(
         &mut self,
         pages: impl IntoIterator<Item = (PageId, &'p [u8])>,
@@ -230,7 +239,8 @@ impl PageStore {
         draft.finish(header)
     }
 
-    /// Which slots must not be written: those of both kept generations and of all that someone still reads.
+    /// Returns the slots that must not be overwritten: those of both retained generations and of any
+    /// generation that still has a reader.
     fn slots_in_use(&self) -> Vec<bool> {
         let mut used = Vec::new();
         let readers: Vec<_> = self.readers.iter().filter_map(Weak::upgrade).collect();
@@ -247,7 +257,7 @@ impl PageStore {
         used
     }
 
-    /// Remembers a fault after which nothing more is written; a full disk is none.
+    /// Poisons the store after an error, so that nothing more is written. A full disk does not poison it.
     fn poison_on_error<T>(&mut self, result: Result<T, CheckpointError>) -> Result<T, CheckpointError> {
         match &result {
             Ok(_) | Err(CheckpointError::Full { .. } | CheckpointError::TooLarge { .. }) => {}

@@ -1,10 +1,12 @@
-//! The disk as the storage sees it: a handful of calls, so that tests and the simulator can stand in for it.
+//! The disk abstraction of the storage layer. It has only a few calls, so that tests and the simulator can
+//! replace it.
 //!
-//! Every path is relative to the ledger's directory. Calls block; threads belong to the caller. A sync error is
-//! final: the caller that gets one stops (the kernel may have dropped the very pages that it could not write).
+//! Every path is relative to the ledger's directory. Calls block, and the caller manages threads. A sync
+//! error is fatal: the caller must stop, because the kernel may have dropped the pages that it failed to
+//! write.
 //!
-//! [`RealDisk`] is the operating system's; [`MemoryDisk`] is a deterministic one that can crash, tear, fill up and
-//! rot on demand. Both keep the same contract, tested by one suite.
+//! [`RealDisk`] uses the operating system. [`MemoryDisk`] is deterministic and can simulate crashes, torn
+//! writes, a full disk and bit rot on demand. Both follow the same contract, which one test suite checks.
 
 mod blocks;
 #[cfg(test)]
@@ -22,15 +24,15 @@ use std::sync::Arc;
 
 /// A directory tree of files.
 pub trait Disk: Send + Sync {
-    /// Opens a file for reading and writing; `NotFound` where there is none.
+    /// Opens a file for reading and writing. Returns `NotFound` if it does not exist.
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>>;
-    /// Creates an empty file; `AlreadyExists` where there is one.
+    /// Creates an empty file. Returns `AlreadyExists` if it exists.
     fn create(&self, path: &Path) -> io::Result<Arc<dyn File>>;
-    /// Creates a directory and its parents; done already is done.
+    /// Creates a directory and its parents. Succeeds if it already exists.
     fn create_dir(&self, path: &Path) -> io::Result<()>;
-    /// The names in a directory, sorted.
+    /// Returns the sorted names in a directory.
     fn list(&self, directory: &Path) -> io::Result<Vec<String>>;
-    /// Puts `from` in the place of `to`, at once or not at all.
+    /// Atomically renames `from` to `to`, replacing any existing file.
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     /// Removes a file.
     fn remove(&self, path: &Path) -> io::Result<()>;
@@ -38,28 +40,29 @@ pub trait Disk: Send + Sync {
     fn sync_dir(&self, directory: &Path) -> io::Result<()>;
 }
 
-/// An open file, read and written at offsets; shared between threads.
+/// An open file with positional reads and writes. It can be shared between threads.
 pub trait File: Send + Sync {
-    /// Reads exactly `buffer.len()` bytes; `UnexpectedEof` beyond the end.
+    /// Reads exactly `buffer.len()` bytes. Returns `UnexpectedEof` if the file is too short.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
-    /// Reads like [`File::read_at`], for one pass over much that is not expected in memory: a disk that can read past
-    /// the page cache does so where buffer, length and offset are whole blocks.
+    /// Like [`File::read_at`], for a single pass over a large amount of uncached data. A disk that supports
+    /// direct I/O bypasses the page cache if buffer, length and offset are block-aligned.
     fn read_once_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.read_at(buffer, offset)
     }
-    /// Writes all of `buffer`, extending the file where needed. Durable after [`File::sync`] only.
+    /// Writes all of `buffer`, extending the file if needed. The data is durable only after [`File::sync`].
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()>;
-    /// Makes all finished writes durable.
+    /// Makes all completed writes durable.
     fn sync(&self) -> io::Result<()>;
-    /// Writes all of `buffer` and makes it durable before returning: the log's one call per commit. A disk that
-    /// can write past the page cache does so where buffer ([`Blocks`]), length and offset are whole blocks.
-    /// Earlier writes to the same file are not necessarily durable afterwards.
+    /// Writes all of `buffer` and makes it durable before returning. The log makes one such call per commit.
+    /// A disk that supports direct I/O bypasses the page cache if buffer ([`Blocks`]), length and offset are
+    /// block-aligned. Earlier writes to the same file do not necessarily become durable.
     fn write_durable_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
         self.write_at(buffer, offset)?;
         self.sync()
     }
-    /// Its length in bytes.
+    /// Returns the file's length in bytes.
     fn size(&self) -> io::Result<u64>;
-    /// Reserves space up to `size` bytes, reading as zeros; `StorageFull` where the disk has not so much.
+    /// Preallocates space up to `size` bytes, which reads as zeros. Returns `StorageFull` if there is not
+    /// enough disk space.
     fn allocate(&self, size: u64) -> io::Result<()>;
 }

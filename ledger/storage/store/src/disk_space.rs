@@ -1,53 +1,56 @@
-//! Waiting for room on a full disk: what is written behind the book's back can wait, and must not be lost.
+//! Waiting for space on a full disk. Background writes can be delayed but must not be lost.
 //!
-//! Waiting writers are counted, so that a node whose disk is full can say so to clients instead of taking their writes in.
+//! Blocked writers are counted, so that a node with a full disk can report it to clients instead of accepting
+//! their writes.
 
 use std::fmt::Display;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
-/// How long until a full disk is asked again.
+/// The interval between retries on a full disk.
 pub const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The room on one disk, as those who write there see it. Clones are one; who may close alone stands [beside](Self::beside).
+/// The shared disk space state of the writers on one disk. Clones share all state.
+/// [`independent_handle`](Self::independent_handle) creates a handle that can be closed independently.
 #[derive(Clone, Default, Debug)]
 pub struct DiskSpace {
     closing: Arc<AtomicBool>,
     waiting: Arc<AtomicUsize>,
 }
 
-/// Counts one who waits, until it is dropped.
+/// A guard that counts one blocked writer until it is dropped.
 pub struct WaitGuard(Arc<AtomicUsize>);
 
 impl DiskSpace {
-    /// The same disk, for writers that are closed by themselves.
+    /// Returns a handle to the same disk that is closed independently.
     pub fn independent_handle(&self) -> Self {
         Self { closing: Arc::default(), waiting: self.waiting.clone() }
     }
 
-    /// From now on nothing waits for room any more.
+    /// Stops all current and future waiting on this handle.
     pub fn close(&self) {
         self.closing.store(true, Ordering::Release);
     }
 
-    /// Whether it was closed.
+    /// Returns whether the handle has been closed.
     pub fn is_closing(&self) -> bool {
         self.closing.load(Ordering::Acquire)
     }
 
-    /// Whether somebody waits for room.
+    /// Returns whether any writer is waiting for disk space.
     pub fn has_waiters(&self) -> bool {
         self.waiting.load(Ordering::Relaxed) > 0
     }
 
-    /// Somebody waits, until the answer is dropped.
+    /// Registers a blocked writer until the returned guard is dropped.
     pub fn wait(&self) -> WaitGuard {
         self.waiting.fetch_add(1, Ordering::Relaxed);
         WaitGuard(self.waiting.clone())
     }
 
-    /// Makes a call again and again while the disk is full for it; `None` where it is closed meanwhile.
+    /// Retries a call while it fails because the disk is full. Returns `None` if the handle is closed in the
+    /// meantime.
     pub fn retry_while_full<T, F: Display>(
         &self,
         is_full: impl Fn(&F) -> bool,

@@ -1,18 +1,21 @@
-//! The id index: which record bears a transfer id, and which record ended a pending transfer.
+//! The id index. It maps a transfer id to its record, and a pending transfer's id to the record that resolved
+//! it.
 //!
-//! A *run* is an immutable file of entries (40-bit fingerprint of a key, record number), sorted, for a contiguous
-//! range of segments. Every sealed segment gets a run of its own; eight neighbours of one size are merged into one,
-//! so a journal of `n` segments has about `7 log8 n` runs. The index narrows down, the record decides: candidates
-//! are compared with the record itself, so answers are exact whatever the fingerprints do.
+//! A *run* is an immutable, sorted file of entries (40-bit key fingerprint, record number) for a contiguous
+//! range of segments. Every sealed segment gets its own run, and eight adjacent runs of equal size are merged
+//! into one, so a journal of `n` segments has about `7 log8 n` runs. The index only yields candidates. Each
+//! is compared with the record itself, so results are exact despite fingerprint collisions.
 //!
-//! Two things keep look-ups from the disk: the smallest and largest id of each run (ids that rise with time cost a
-//! comparison), and a filter of one cache line a probe, loaded when first needed. Eight runs that wait to be merged have one
-//! more in common, if their ids overlap. Filters are all the memory that an index takes: 12 bits a key, and twice that for those eight.
+//! Two mechanisms avoid disk reads: the minimum and maximum id of each run, which rule out time-ordered ids
+//! with one comparison, and a lazily loaded filter that costs one cache line per probe. Eight runs awaiting a
+//! merge also share a common filter if their ids overlap. Filters are the index's only memory cost: 12 bits
+//! per key, and twice that for those eight runs.
 //!
-//! **Invariants.** A run says what the segments say, and can be made again from them at any time; its name says
-//! which ones. A run inside the range of a longer one is a left-over of a merge. Keys are hashed alike for ever.
+//! **Invariants.** A run is derived from the segments in its name and can be rebuilt from them at any time. A
+//! run within the range of a longer one is left over from a merge. The key hash never changes.
 //!
-//! Deliberately absent: deletion (the journal only grows), and a manifest (names suffice).
+//! Not implemented, by design: deletion (the journal is append-only) and a manifest (file names are
+//! sufficient).
 
 mod filter;
 mod key;
@@ -30,8 +33,9 @@ use fen_book::{RecordNumber, TransferId};
 use filter::Filter;
 use std::sync::Arc;
 
-/// Asks every run, newest first, for the records that may hold one of the ids in that role. `found` is called with
-/// the id's place in `ids` and a candidate; an id may get several, and most often gets the right one or none.
+/// Searches every run, newest first, for records that may contain one of the ids in the given role. The
+/// callback receives the id's index in `ids` and a candidate record. An id may have several candidates, but
+/// usually has the right one or none.
 pub(crate) fn candidates(
     runs: &[Arc<Run>],
     kind: KeyKind,
@@ -42,7 +46,7 @@ pub(crate) fn candidates(
     let Some((lowest, highest)) = key::range(ids) else { return Ok(()) };
     let mut keys: Vec<Key> = Vec::new();
     let mut indices = Vec::new();
-    // The shared filter that was asked last, and the places that it lets through.
+    // The shared filter that was probed last, and the indices that passed it.
     let (mut shared, mut passed): (Option<&Arc<Filter>>, Vec<usize>) = (None, Vec::new());
     let is_relevant = |run: &&Arc<Run>| run.first() < below && run.intersects(kind, lowest, highest);
     for run in runs.iter().rev().filter(is_relevant) {

@@ -1,17 +1,21 @@
-//! The sealed journal: segments and their id index in one directory, written once and asked for years.
+//! The sealed journal: segments and their id index in one directory, written once and queried for years.
 //!
-//! A chunk is sealed in four steps: encode, write and sync the segment under another name, rename, the same for its
-//! index run; only then do readers see it. A crash between any two leaves at most a file to remove or a run to make
-//! again, and [`Journal::open`] does so. Questions are asked through `&self` from any thread: they work on an
-//! immutable list of segments and runs that sealing and merging replace as a whole.
+//! Sealing a chunk takes four steps: encode it, write and sync the segment under a temporary name, rename it,
+//! and do the same for its index run. Only then is it visible to readers. A crash between any two steps
+//! leaves at most a file to remove or a run to rebuild, which [`Journal::open`] handles. Queries take `&self`
+//! and may run on any thread. They use an immutable snapshot of the segments and runs, which sealing and
+//! merging replace atomically.
 //!
-//! **Invariants.** What was sealed is never rewritten. A fault is never an answer: where a look-up could not see a
-//! piece that may hold what it looks for, it says so. A damaged piece is named and hides no other.
+//! **Invariants.** Sealed data is never rewritten. An error is never disguised as a result: if a lookup
+//! cannot read a section that may contain its key, it returns an error. A corrupt section is identified and
+//! does not affect other sections.
 //!
-//! Limits: up to [`OPEN_SEGMENTS_MAX`] segments are held open (a file handle and about 10 KB each). A segment that is
-//! not in the directory is looked for in its folder `archive`, which may be a mount elsewhere.
+//! Limits: up to [`OPEN_SEGMENTS_MAX`] segments are kept open, each using a file handle and about 10 KB. A
+//! segment that is missing from the directory is looked up in the subdirectory `archive`, which may be a
+//! separate mount.
 //!
-//! Deliberately absent: the records of the tail (the book has them) and any thread (the caller seals and merges).
+//! Deliberately not included: the tail records, which the book holds, and background threads. The caller
+//! drives sealing and merging.
 
 mod archive;
 mod balance;
@@ -45,44 +49,44 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 pub use files::OPEN_SEGMENTS_MAX;
 
-/// A record, and where it stands.
+/// A record and its position.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FoundRecord {
-    /// Its place in the journal.
+    /// The record's number in the journal.
     pub number: RecordNumber,
-    /// The record: a transfer, the mark of a burned id, or an expiry.
+    /// The record: a transfer, a burned id marker, or an expiry.
     pub record: Transfer,
 }
 
-/// A segment as the journal knows it without opening it.
+/// Segment metadata that is available without opening the segment.
 #[derive(Clone, Debug)]
 struct SegmentMeta {
     hash: SegmentHash,
     zone: Zone,
 }
 
-/// What is sealed at one moment; never changed, only replaced.
+/// An immutable snapshot of the sealed segments and runs.
 #[derive(Clone, Default)]
 struct SealedSnapshot {
-    /// By number; where there is a fault, why the segment cannot be used.
+    /// The segments by number. An error explains why a segment is unusable.
     segments: Vec<Result<Arc<SegmentMeta>, JournalError>>,
-    /// By rising segment, no two of one segment.
+    /// The index runs in segment order. No two cover the same segment.
     runs: Vec<Arc<Run>>,
-    /// Why some segment has no run; while there is one, "not found" cannot be said.
+    /// The reason why some segment has no run. While it is set, lookups cannot report "not found".
     unindexed: Option<JournalError>,
 }
 
-/// See the module's words.
+/// The sealed journal. See the module documentation.
 pub struct Journal {
     files: Files,
     open: OpenSegments,
     sealed: RwLock<Arc<SealedSnapshot>>,
-    /// Held while a chunk is sealed; chunks come one after another.
+    /// Held while a chunk is sealed, so that chunks are sealed sequentially.
     sealing: Mutex<()>,
     /// Held while runs are merged.
     merging: Mutex<()>,
     roots: Mutex<roots::Roots>,
-    /// What was damaged in the index and made again, until somebody tells of it.
+    /// Index corruption that was repaired and has not been reported yet.
     repaired: Mutex<Vec<JournalError>>,
 }
 
@@ -90,15 +94,16 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// The segment of a record, and its position there.
+/// Returns a record's segment and its position within that segment.
 fn locate_record(number: RecordNumber) -> (u64, u32) {
     let records = u64::from(narrow(CHUNK_RECORDS));
     (number.get() / records, u32::try_from(number.get() % records).unwrap_or(0))
 }
 
 impl Journal {
-    /// Opens the journal in a directory, which is created where there is none. Left-overs of a crash are removed
-    /// and missing index runs made again. A damaged or missing segment does not stop it: see [`Journal::damage`].
+    /// Opens the journal, creating its directory if necessary. Removes files left over from a crash and
+    /// rebuilds missing index runs. A corrupt or missing segment does not prevent opening; see
+    /// [`Journal::corruption`].
     pub fn open(disk: Arc<dyn Disk>, directory: &Path) -> Result<Self, JournalError> {
         let files = Files::open(disk, directory)?;
         let listing = files.clean()?;
@@ -119,7 +124,7 @@ impl Journal {
         for segments in &listing.runs {
             match journal.files.open_run(segments) {
                 Ok(run) => sealed.runs.push(run),
-                // It would hide the runs that replace it.
+                // The corrupt run would shadow the runs that replace it.
                 Err(JournalError::Corrupt { file, .. }) => journal.files.remove(&file)?,
                 Err(error) => return Err(error),
             }
@@ -133,7 +138,7 @@ impl Journal {
         Arc::clone(&self.sealed.read().unwrap_or_else(PoisonError::into_inner))
     }
 
-    /// Replaces what readers see.
+    /// Publishes a new snapshot to readers.
     fn publish(&self, change: impl FnOnce(&mut SealedSnapshot)) {
         let mut current = self.sealed.write().unwrap_or_else(PoisonError::into_inner);
         let mut next = SealedSnapshot::clone(&current);
@@ -141,35 +146,35 @@ impl Journal {
         *current = Arc::new(next);
     }
 
-    /// The hash in the name of a segment's file, whatever the file holds.
+    /// Returns the hash in a segment's file name, regardless of the file's content.
     pub fn hash_in_file_name(&self, number: u32) -> Option<SegmentHash> {
         self.files.hash_in_file_name(number)
     }
 
-    /// How many chunks are sealed: the number of the next.
+    /// Returns the number of sealed chunks, which is also the number of the next chunk.
     pub fn chunks(&self) -> u32 {
         narrow(self.view().segments.len())
     }
 
-    /// The number of the first record that is not sealed.
+    /// Returns the number of the first unsealed record.
     pub fn end(&self) -> RecordNumber {
         first_record(self.chunks())
     }
 
-    /// The hash of every usable segment, by number: the leaves of a proof.
+    /// Returns the hash of every usable segment with its number. These are the leaves of a proof.
     pub fn segment_hashes(&self) -> Vec<(u32, SegmentHash)> {
         let view = self.view();
         let segment_meta = (0u32..).zip(&view.segments);
         segment_meta.filter_map(|(number, segment_meta)| segment_meta.as_ref().ok().map(|segment_meta| (number, segment_meta.hash))).collect()
     }
 
-    /// The hash of a segment; `None` where it is not sealed or cannot be used.
+    /// Returns a segment's hash, or `None` if it is not sealed or is unusable.
     pub fn segment_hash(&self, number: u32) -> Option<SegmentHash> {
         let view = self.view();
         view.segments.get(wide(number))?.as_ref().ok().map(|segment_meta| segment_meta.hash)
     }
 
-    /// Why segments, or the index of segments, cannot be used.
+    /// Returns the errors that make segments or their index unusable.
     pub fn corruption(&self) -> Vec<JournalError> {
         let view = self.view();
         view.segments
@@ -179,7 +184,7 @@ impl Journal {
             .collect()
     }
 
-    /// Reads every byte of a segment and compares it with its name.
+    /// Reads a whole segment and verifies it against the hash in its name.
     pub fn verify_segment(&self, number: u32) -> Result<(), JournalError> {
         let view = self.view();
         let segment_meta = self.segment_meta(&view, number)?;
@@ -198,14 +203,14 @@ impl Journal {
         self.open.get(number, || self.files.open_segment(number, &segment_meta.hash))
     }
 
-    /// A sealed segment, opened if it is not.
+    /// Returns a sealed segment, opening it if necessary.
     pub fn segment(&self, number: u32) -> Result<Arc<Segment>, JournalError> {
         self.segment_in(&self.view(), number)
     }
 
-    /// Seals the next chunk: returns when it is durable, indexed and visible. `account_ids` names the accounts of
-    /// `chunk.touches`. Handing over once more what is sealed already changes nothing, but puts back a segment that
-    /// was lost.
+    /// Seals the next chunk, and returns once it is durable, indexed and visible. `account_ids` lists the
+    /// accounts in `chunk.touches`. Sealing a chunk again is idempotent, except that it restores a lost
+    /// segment.
     pub fn seal(&self, chunk: &Chunk, account_ids: &[AccountId]) -> Result<SegmentHash, JournalError> {
         let bytes = encode(chunk, account_ids);
         let hash = SegmentHash::of(&bytes);
@@ -254,16 +259,16 @@ impl Journal {
         Ok(SegmentMeta { hash: *hash, zone: segment.zone().clone() })
     }
 
-    /// A segment's hash and all its bytes, compared with each other: what another replica needs to put it in place.
+    /// Returns a segment's hash and its verified bytes, which another replica needs to install it.
     pub fn read_segment(&self, number: u32) -> Result<(SegmentHash, Vec<u8>), JournalError> {
         let view = self.view();
         let segment_meta = self.segment_meta(&view, number)?;
         Ok((segment_meta.hash, self.segment_in(&view, number)?.read_all(&segment_meta.hash)?))
     }
 
-    /// Puts a segment from another replica in place, durable and indexed: the next one, or one that is damaged or
-    /// lost here. `hash` is what the replicas agreed on, and the bytes must be its; a segment that is sound and
-    /// differs is not replaced.
+    /// Durably installs and indexes a segment from another replica: either the next segment, or one that is
+    /// corrupt or lost locally. `hash` is the value that the replicas agreed on, and the bytes must match it.
+    /// An intact segment with a different hash is not replaced.
     pub fn install_segment(&self, number: u32, hash: &SegmentHash, bytes: &[u8]) -> Result<(), JournalError> {
         let reject = |reason| JournalError::OutOfOrder { number, reason };
         if SegmentHash::of(bytes) != *hash {
@@ -291,14 +296,14 @@ impl Journal {
         self.index_missing_segments()
     }
 
-    /// Merges eight index runs into one where that is due, or else gives eight that have to wait a filter in common. Call
-    /// it again while it answers true; it may run beside sealing and reading, and being interrupted at any moment does no
-    /// harm.
+    /// Merges eight index runs into one if a merge is due. Otherwise, builds a shared filter for eight runs
+    /// that cannot be merged yet. Call it repeatedly while it returns `true`. It may run concurrently with
+    /// sealing and reading, and is safe to interrupt at any time.
     ///
-    /// Segments from `settled` on are left alone: a replay that starts at a checkpoint skips the runs of what it
-    /// has not come to, and a run that reached over the checkpoint could not be skipped.
+    /// Segments from `settled` onwards are not merged. A replay from a checkpoint skips the runs that it has
+    /// not reached yet, and could not skip a run that spans the checkpoint.
     ///
-    /// A damaged run is not merged but made again.
+    /// A corrupt run is rebuilt instead of merged.
     pub fn merge_once(&self, settled: u32) -> Result<bool, JournalError> {
         match self.merge_due(settled) {
             Err(error) if error.is_corruption() && self.repair_index()? > 0 => Ok(true),
@@ -324,13 +329,13 @@ impl Journal {
         Ok(true)
     }
 
-    /// Reads all of the index; answers what is damaged. [`Journal::repair_index`] repairs it.
+    /// Reads the whole index and returns any corruption found. [`Journal::repair_index`] repairs it.
     pub fn verify_index(&self) -> Vec<JournalError> {
         self.view().runs.iter().filter_map(|run| run.verify().err()).collect()
     }
 
-    /// Reads all of the index, and makes again from the segments what is damaged. Answers how many runs were. Each is
-    /// replaced at once, so that no question finds less than there is.
+    /// Reads the whole index and rebuilds corrupt runs from the segments. Returns the number of corrupt runs.
+    /// Each is replaced atomically, so concurrent queries never miss a record.
     pub fn repair_index(&self) -> Result<u32, JournalError> {
         let _guard = locked(&self.merging);
         let view = self.view();
@@ -341,7 +346,7 @@ impl Journal {
             for number in run.segments().clone() {
                 new_runs.push(self.files.write_segment_run(number, self.entries_of_segment(&view, number)?)?);
             }
-            // The run of a single segment was written in the place of the damaged one.
+            // A single-segment run has already overwritten the corrupt file.
             let is_replaced = new_runs.iter().any(|new| new.path() == run.path());
             self.publish(|sealed| {
                 sealed.runs.retain(|other| !Arc::ptr_eq(other, run));
@@ -357,12 +362,12 @@ impl Journal {
         Ok(count)
     }
 
-    /// What was damaged in the index and made again since this was asked last.
+    /// Returns the index corruption that was repaired since the last call.
     pub fn take_repaired(&self) -> Vec<JournalError> {
         std::mem::take(&mut *locked(&self.repaired))
     }
 
-    /// Makes a run for every segment that has none.
+    /// Builds a run for every segment that has none.
     fn index_missing_segments(&self) -> Result<(), JournalError> {
         let _guard = locked(&self.merging);
         let _sealing_guard = locked(&self.sealing);
@@ -398,7 +403,7 @@ impl Journal {
         Ok(entries)
     }
 
-    /// The record with that number.
+    /// Returns the record with this number.
     pub fn record(&self, number: RecordNumber) -> Result<Transfer, JournalError> {
         let (segment, position) = locate_record(number);
         let segment =
@@ -406,19 +411,20 @@ impl Journal {
         self.segment(segment)?.record(position)
     }
 
-    /// The transfer with that id, or the mark that the id is burned (`record.is_transfer()` tells).
+    /// Returns the transfer with this id, or its burned id marker. Use `record.is_transfer()` to distinguish
+    /// them.
     pub fn find_transfer(&self, id: TransferId) -> Result<Option<FoundRecord>, JournalError> {
         Ok(self.find_transfers(&[id])?.pop().map(|(_, found)| found))
     }
 
-    /// Those of the ids that are sealed: place in `ids` (rising), and what was found. One call for a whole batch
-    /// costs far less than one for each.
+    /// Looks up sealed records by id. Returns each hit with its index in `ids`, in ascending order. One call
+    /// per batch is much cheaper than one per id.
     pub fn find_transfers(&self, ids: &[TransferId]) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
         self.find_transfers_before(RecordNumber::MAX, ids)
     }
 
-    /// As [`Journal::find_transfers`], among the records before `below`: while a log is replayed the journal is
-    /// ahead of the book, and what the book has not come to yet need not be read.
+    /// Like [`Journal::find_transfers`], limited to records before `below`. During log replay the journal is
+    /// ahead of the book, and records that the book has not reached need not be read.
     pub fn find_transfers_before(
         &self,
         below: RecordNumber,
@@ -427,17 +433,18 @@ impl Journal {
         self.find(KeyKind::Id, ids, below)
     }
 
-    /// The post, void or expiry that ended a pending transfer.
+    /// Returns the post, void or expiry that resolved a pending transfer.
     pub fn resolution(&self, pending_id: TransferId) -> Result<Option<FoundRecord>, JournalError> {
         Ok(self.resolutions(&[pending_id])?.pop().map(|(_, found)| found))
     }
 
-    /// As [`Journal::resolution`], for a batch; answered as by [`Journal::find_transfers`].
+    /// Batch version of [`Journal::resolution`]. The result has the same form as that of
+    /// [`Journal::find_transfers`].
     pub fn resolutions(&self, pending_ids: &[TransferId]) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
         self.resolutions_before(RecordNumber::MAX, pending_ids)
     }
 
-    /// As [`Journal::resolutions`], among the records before `below`.
+    /// Like [`Journal::resolutions`], limited to records before `below`.
     pub fn resolutions_before(
         &self,
         below: RecordNumber,
@@ -463,7 +470,7 @@ impl Journal {
             hits.clear();
             candidates(&view.runs, kind, ids, below, |index, number| hits.push((number, index)))?;
         }
-        // By record number, so that neighbours share the reading of their block.
+        // Sort by record number, so that adjacent records share one block read.
         hits.sort_unstable();
         let mut found = Vec::with_capacity(hits.len());
         let mut reader: Option<SegmentReader> = None;
@@ -490,9 +497,9 @@ impl Journal {
         }
     }
 
-    /// The transfers of an account among the sealed ones, in the order and up to the limit of the filter.
-    /// `newest_chunk` is the last sealed chunk that touches the account (`None`: no sealed one does); a later one
-    /// only costs time. The account is known by its slot; `filter.account_id` is not looked at.
+    /// Returns an account's sealed transfers, in the filter's order and up to its limit. `newest_chunk` is
+    /// the last sealed chunk that touches the account, or `None` if there is none. A later chunk also works
+    /// but is slower. The account is identified by its slot, and `filter.account_id` is ignored.
     pub fn account_transfers(
         &self,
         slot: AccountSlot,
@@ -502,7 +509,7 @@ impl Journal {
         AccountTransfers::new(self, EntriesQuery::all(slot, newest_chunk, filter))
     }
 
-    /// As [`Journal::account_transfers`], each with the balances of the account right after it.
+    /// Like [`Journal::account_transfers`], with the account's balances after each transfer.
     pub fn account_balances(
         &self,
         slot: AccountSlot,
@@ -512,19 +519,20 @@ impl Journal {
         self.account_entries(EntriesQuery::all(slot, newest_chunk, filter))
     }
 
-    /// As [`Journal::account_balances`], among some of the records.
+    /// Like [`Journal::account_balances`], limited to a range of records.
     pub fn account_entries(&self, query: EntriesQuery) -> AccountBalances<'_> {
         AccountBalances::new(self, query)
     }
 
-    /// The number of the first sealed record with a stamp at or above the given one; that of the first record not
-    /// sealed, where all are below. Costs one block.
+    /// Returns the number of the first sealed record with a timestamp of at least `timestamp`, or of the
+    /// first unsealed record if there is none. Reads one block.
     pub fn number_at_timestamp(&self, timestamp: Timestamp) -> Result<RecordNumber, JournalError> {
         self.search_timestamp(timestamp).map_err(|(error, _)| error)
     }
 
-    /// As [`Journal::number_at_stamp`], as a range without records. Where the piece is damaged that would tell, the range
-    /// is that piece: a read from its start, or up to its end, meets the damage and misses nothing else.
+    /// Like [`Journal::number_at_timestamp`], but returns an empty range at that number. If the section
+    /// needed for the search is corrupt, returns that section's range, so a read from its start or up to its
+    /// end reports the corruption and misses nothing else.
     pub fn numbers_at_timestamp(&self, timestamp: Timestamp) -> Range<RecordNumber> {
         match self.search_timestamp(timestamp) {
             Ok(number) => number..number,
@@ -535,7 +543,7 @@ impl Journal {
     fn search_timestamp(&self, timestamp: Timestamp) -> Result<RecordNumber, (JournalError, Range<RecordNumber>)> {
         let view = self.view();
         let zone = |index: usize| view.segments.get(index)?.as_ref().ok().map(|segment_meta| &segment_meta.zone.timestamps);
-        // Stamps never fall along the journal; what cannot be read lies where its neighbours leave it.
+        // Timestamps never decrease, so an unreadable segment is bounded by its neighbours' timestamps.
         let count = view.segments.len();
         let begin = (0..count).rev().find(|index| zone(*index).is_some_and(|timestamps| timestamps.max < timestamp));
         let begin = begin.map_or(0, |below| below + 1);
@@ -556,13 +564,14 @@ impl Journal {
         })
     }
 
-    /// The sealed transfers below a record number that pass the filter, in its order and up to its limit. Give the
-    /// number of the first record of the tail, so that none is told twice while a chunk is being sealed.
+    /// Returns the sealed transfers below a record number that match the filter, in its order and up to its
+    /// limit. Pass the number of the tail's first record, so that no transfer is returned twice while a chunk
+    /// is being sealed.
     pub fn query_transfers(&self, filter: &QueryFilter, below: RecordNumber) -> QueryTransfers<'_> {
         self.query_transfers_among(filter, RecordNumber::ZERO..below)
     }
 
-    /// As [`Journal::query_transfers`], among some of the records.
+    /// Like [`Journal::query_transfers`], limited to a range of records.
     pub fn query_transfers_among(
         &self,
         filter: &QueryFilter,
@@ -571,7 +580,7 @@ impl Journal {
         QueryTransfers::new(self, filter, numbers)
     }
 
-    /// Every sealed record from that number on, in order: for audits, exports and feeds.
+    /// Returns every sealed record from `from` onwards, in order. Used for audits, exports and feeds.
     pub fn records(&self, from: RecordNumber) -> Records<'_> {
         Records::new(self, from)
     }

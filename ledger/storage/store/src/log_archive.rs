@@ -1,4 +1,4 @@
-//! Files of a log archive: stretches of one group's log that can no longer change, kept where the nodes' disks are not.
+//! Log archive files: immutable ranges of one group's log, stored separately from the nodes' disks.
 //!
 //! ```text
 //! <first entry>-<last entry>.log     a header of 80 bytes, then for each entry 48 bytes and its body
@@ -7,7 +7,7 @@
 //! the same file, and two writers do no harm. It is in its place whole or not at all. Every byte is under a checksum, and each entry knows its
 //! place: a file that is cut, changed or misnamed is refused by name.
 //!
-//! Deliberately absent: where stretches end, and what entries mean; `fen-cluster` says both.
+//! Out of scope: choosing range boundaries and interpreting entries. `fen-cluster` does both.
 
 use crate::disk::Disk;
 use std::io;
@@ -18,41 +18,42 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 const MAGIC: [u8; 8] = *b"FENLOGAR";
 const VERSION: u32 = 1;
-/// What a file begins with.
+/// The size of the file header.
 pub const HEADER_BYTES: usize = size_of::<Header>();
 const ENTRY_BYTES: usize = size_of::<EntryHeader>();
-/// The longest file that is read.
+/// The maximum size of a file that is read.
 const FILE_BYTES_MAX: u64 = 1 << 30;
 
-/// Whose log it is.
+/// Identifies the group that a log belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LogOwner {
     /// The cluster's id.
     pub cluster: u128,
-    /// The group's number in it.
+    /// The group's number within the cluster.
     pub group: u32,
 }
 
-/// A file, by what is in it.
+/// A summary of an archive file's contents.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct LogRange {
-    /// The first entry.
+    /// The index of the first entry.
     pub first: u64,
-    /// The last one.
+    /// The index of the last entry.
     pub last: u64,
-    /// The latest time that any of them bears; 0 where none bears one.
+    /// The latest time of any entry; 0 if no entry has a time.
     pub time: u64,
     /// The file's length.
     pub bytes: u64,
 }
 
 impl LogRange {
-    /// The file's name.
+    /// Returns the file's name.
     pub fn name(&self) -> String {
         format!("{:016}-{:016}.log", self.first, self.last)
     }
 
-    /// The first and the last entry in a file of this name; `None` where it is no file of an archive.
+    /// Parses the first and last index from a file name. Returns `None` if it is not the name of an archive
+    /// file.
     pub fn parse_name(name: &str) -> Option<(u64, u64)> {
         let (first, last) = name.strip_suffix(".log")?.split_once('-')?;
         let (first, last) = (first.parse().ok()?, last.parse().ok()?);
@@ -63,45 +64,45 @@ impl LogRange {
 /// An entry of a group's log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Entry<'a> {
-    /// Its place.
+    /// The entry's log index.
     pub index: u64,
-    /// The term that it was proposed in.
+    /// The term in which it was proposed.
     pub term: u64,
-    /// What kind of entry, as the replication counts them.
+    /// The entry kind, as numbered by the replication layer.
     pub kind: u16,
     /// The leader's clock when it was proposed.
     pub timestamp: u64,
-    /// The time by which logs of several groups are cut at one moment; 0 where the entry bears none.
+    /// The time used to cut the logs of several groups at a consistent point; 0 if the entry has none.
     pub time: u64,
-    /// Its bytes.
+    /// The entry's payload.
     pub body: &'a [u8],
 }
 
-/// Why a file of an archive cannot be written or read.
+/// An error from reading or writing an archive file.
 #[derive(Debug, Error)]
 pub enum ArchiveError {
-    /// The disk's word.
+    /// An I/O error.
     #[error("{file}: {source}")]
     Io {
-        /// Which file.
+        /// The file's path.
         file: String,
-        /// The operating system's word.
+        /// The operating system's error.
         source: io::Error,
     },
-    /// Its bytes are not those that were written.
+    /// The file is corrupt.
     #[error("{file} is damaged: {reason}; copy it anew from where the archive is kept twice")]
     Corrupt {
-        /// Which file.
+        /// The file's path.
         file: String,
-        /// What does not hold.
+        /// The check that failed.
         reason: &'static str,
     },
-    /// A newer release has written it.
+    /// The file was written by a newer release.
     #[error("{file} has format {version}; this release knows {VERSION}: install the newer release")]
     NewerFormat {
-        /// Which file.
+        /// The file's path.
         file: String,
-        /// Its format.
+        /// The file's format version.
         version: u32,
     },
 }
@@ -111,7 +112,7 @@ pub enum ArchiveError {
 struct Header {
     magic: [u8; 8],
     version: u32,
-    /// Over this header, with nought in this place.
+    /// The checksum of this header, calculated with this field set to zero.
     checksum: u32,
     cluster: [u8; 16],
     first: u64,
@@ -119,7 +120,7 @@ struct Header {
     time: u64,
     bytes: u64,
     group: u32,
-    /// Over all entries' checksums.
+    /// The checksum over all entries' checksums.
     entries: u32,
     /// The digest of the entry before `first`; 0 if the writer did not record it.
     previous: u64,
@@ -127,11 +128,11 @@ struct Header {
 
 const _: () = assert!(HEADER_BYTES == 80);
 
-/// What stands before an entry's body.
+/// The header that precedes an entry's body.
 #[derive(Clone, Copy, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 struct EntryHeader {
-    /// Over the rest of this head and the body.
+    /// The checksum of the rest of this header and the body.
     checksum: u32,
     length: u32,
     index: u64,
@@ -153,7 +154,7 @@ impl Header {
         LogRange { first: self.first, last: self.last, time: self.time, bytes: self.bytes }
     }
 
-    /// A file's header, where it holds and is the one of `file`.
+    /// Parses and validates a file's header, and checks that it belongs to `owner`.
     fn read(bytes: &[u8], owner: LogOwner, file: &str) -> Result<Self, ArchiveError> {
         let corrupt = |reason| ArchiveError::Corrupt { file: file.to_owned(), reason };
         let (header, _) = Self::read_from_prefix(bytes).map_err(|_| corrupt("it ends within its header"))?;
@@ -179,10 +180,10 @@ impl EntryHeader {
     }
 }
 
-/// A stretch of a log as a file: these entries, which follow each other and are at least one.
+/// Encodes a non-empty range of consecutive entries as a file.
 ///
 /// # Panics
-/// Where they are none, or have a hole.
+/// Panics if `entries` is empty or has a gap.
 pub fn encode(owner: LogOwner, entries: &[Entry<'_>]) -> (LogRange, Vec<u8>) {
     encode_after(owner, None, entries)
 }
@@ -231,10 +232,10 @@ pub fn encode_after(owner: LogOwner, previous: Option<NonZeroU64>, entries: &[En
     (header.range(), bytes)
 }
 
-/// The entries in a file's bytes; `file` is its name, for people.
+/// Decodes the entries of a file. `file` is its name, for error messages.
 ///
 /// # Errors
-/// Whatever is not as it was written.
+/// Returns an error if the bytes differ in any way from those that were written.
 pub fn decode<'a>(
     owner: LogOwner,
     bytes: &'a [u8],
@@ -278,12 +279,13 @@ fn io_error_at(path: &Path) -> impl Fn(io::Error) -> ArchiveError {
     move |source| ArchiveError::Io { file: file.clone(), source }
 }
 
-/// Puts a file in its place, whole and durable, or not at all. `writer` keeps the drafts of several nodes apart.
+/// Writes a file atomically and durably. `writer` keeps the temporary files of different nodes distinct.
 ///
-/// Mounted object storage cannot rename: there it is written under its own name, which such storage shows once the file is whole.
+/// Mounted object storage cannot rename. There the file is written under its final name, which such storage
+/// exposes only once the file is complete.
 ///
 /// # Errors
-/// The disk's.
+/// Returns an error if an I/O operation fails.
 pub fn put(disk: &dyn Disk, path: &Path, bytes: &[u8], writer: u64) -> Result<(), ArchiveError> {
     let fault = io_error_at(path);
     let directory = path.parent().unwrap_or(Path::new(""));
@@ -300,7 +302,7 @@ pub fn put(disk: &dyn Disk, path: &Path, bytes: &[u8], writer: u64) -> Result<()
         match disk.rename(&temp_path, path) {
             Ok(()) => disk.sync_dir(directory),
             Err(rename_error) => {
-                // What cannot be written either has another reason, which the renaming has met first.
+                // If writing in place fails too, the cause is something else, and the rename hit it first.
                 write_in_place(disk, path, bytes).map_err(|_| rename_error)?;
                 drop(disk.remove(&temp_path));
                 Ok(())
@@ -310,7 +312,7 @@ pub fn put(disk: &dyn Disk, path: &Path, bytes: &[u8], writer: u64) -> Result<()
     write().map_err(fault)
 }
 
-/// Writes a file under its own name, in the place of one that is cut short.
+/// Writes a file under its final name, replacing a truncated one.
 fn write_in_place(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> {
     let file = match disk.create(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
@@ -326,7 +328,7 @@ fn write_in_place(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> 
     file.sync()?;
     drop(file);
     match disk.sync_dir(path.parent().unwrap_or(Path::new(""))) {
-        // Such storage has no folders that could be made durable.
+        // Object storage has no directories to sync.
         Err(error) if matches!(error.kind(), io::ErrorKind::Unsupported | io::ErrorKind::InvalidInput) => {
             Ok(())
         }
@@ -334,10 +336,10 @@ fn write_in_place(disk: &dyn Disk, path: &Path, bytes: &[u8]) -> io::Result<()> 
     }
 }
 
-/// All bytes of a file.
+/// Reads an entire file.
 ///
 /// # Errors
-/// The disk's; also where it is longer than any that is written.
+/// Returns an error if an I/O operation fails or the file is larger than any valid archive file.
 pub fn read(disk: &dyn Disk, path: &Path) -> Result<Vec<u8>, ArchiveError> {
     let read = || {
         let file = disk.open(path)?;
@@ -352,10 +354,10 @@ pub fn read(disk: &dyn Disk, path: &Path) -> Result<Vec<u8>, ArchiveError> {
     read().map_err(io_error_at(path))
 }
 
-/// What a file says that it holds: its header alone is read.
+/// Returns a file's summary, reading only its header.
 ///
 /// # Errors
-/// The disk's, or the header does not hold.
+/// Returns an error if an I/O operation fails or the header is invalid.
 pub fn read_summary(disk: &dyn Disk, path: &Path, owner: LogOwner) -> Result<LogRange, ArchiveError> {
     let name = path.display().to_string();
     let read = || {
@@ -374,12 +376,13 @@ pub fn read_summary(disk: &dyn Disk, path: &Path, owner: LogOwner) -> Result<Log
     Ok(range)
 }
 
-/// The folder in which a stretch lies: with those that begin near it, so that no folder grows for ever.
+/// Returns the directory for a range. Ranges are grouped by their first index so that no directory grows
+/// without bound.
 pub fn directory_of(first: u64) -> PathBuf {
     PathBuf::from(format!("{:012}", first >> DIRECTORY_BITS))
 }
 
-/// Entries that begin in one folder: 2 to this power.
+/// The base-2 logarithm of the number of starting indexes per directory.
 const DIRECTORY_BITS: u32 = 16;
 
 #[cfg(test)]
@@ -462,14 +465,14 @@ mod tests {
         assert!(error.contains("install the newer release"), "{error}");
     }
 
-    /// Mounted object storage refuses every renaming.
+    /// Mounted object storage rejects every rename.
     #[test]
     fn file_is_written_in_place_if_rename_fails() {
         let bodies = bodies();
         let (range, bytes) = encode(OWNER, &entries(&bodies));
         let (disk, path) = (MemoryDisk::new(), Path::new("file"));
         for writer in 1..=2 {
-            // The draft is created, and not renamed.
+            // Creating the temporary file succeeds, and the rename fails.
             disk.fail(InjectedFault { call: Some(Call::Name), after: 1, effect: Effect::Fail });
             put(&disk, path, &bytes, writer).unwrap();
             disk.crash(writer);
@@ -477,7 +480,8 @@ mod tests {
         }
     }
 
-    /// Whatever fails while a file is put in its place, it is there whole or not at all, and may be put again.
+    /// Whichever call fails while a file is written, the file is either complete or absent, and the write can
+    /// be retried.
     #[test]
     fn put_is_atomic() {
         let bodies = bodies();

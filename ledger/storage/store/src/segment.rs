@@ -1,4 +1,4 @@
-//! Segments: a full chunk of the journal as one immutable file, small and read in pieces.
+//! Segments: a full journal chunk stored as one compact, immutable file that can be read in parts.
 //!
 //! ```text
 //! header      magic, format, number                                    16 bytes
@@ -9,16 +9,17 @@
 //! trailer     where the directory is, number, format, magic            32 bytes
 //! ```
 //!
-//! One record is one block and two account pages; an account's history is one account page, one page of opening balances and the
-//! blocks with its entries. Every piece bears a crc32c over its place and its bytes, so a damaged one is named and
-//! the others are read on. The file is named by its number and the SHA-256 of all its bytes (`sha256sum` agrees),
-//! and says by itself which accounts it speaks of: no live book is needed to read it.
+//! Reading one record takes one block and two account pages. Reading an account's history takes one account
+//! page, one page of opening balances and the blocks with its entries. Every part has a crc32c over its
+//! position and its bytes, so a corrupt part is reported while the others remain readable. The file is named
+//! after its number and the SHA-256 of all its bytes (matching `sha256sum`). It lists its own accounts, so it
+//! can be read without a live book.
 //!
-//! **Invariants.** The bytes are a function of the chunk: every replica writes the same file. Nothing is ever
-//! rewritten. Reading never panics, whatever the bytes, and allocates no more than the file's size plus a constant.
+//! **Invariants.** The bytes are a function of the chunk, so every replica writes the same file. Nothing is
+//! ever rewritten. Reading never panics on any input, and allocates at most the file's size plus a constant.
 //!
-//! Deliberately absent: a general compressor (a record is read by unpacking its own bits, not its neighbours');
-//! an index by id (see the module `index`: it spans segments).
+//! Deliberately omitted: a general-purpose compressor (a record is read by unpacking only its own bits), and
+//! an index by id (see the `index` module, which spans segments).
 
 mod accounts;
 mod bits;
@@ -59,18 +60,18 @@ use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Records in a block.
+/// The number of records in a block.
 pub const BLOCK_RECORDS: usize = 256;
-/// Blocks in a segment.
+/// The number of blocks in a segment.
 pub const BLOCKS: usize = CHUNK_RECORDS / BLOCK_RECORDS;
-/// The version of the format that this release writes and reads.
+/// The format version that this release writes and reads.
 pub const FORMAT: u32 = 2;
 
 const MAGIC: [u8; 8] = *b"FEN-SEGM";
 const HEADER_BYTES: u32 = 16;
-/// Accounts in a page.
+/// The number of accounts in a page.
 const PAGE_ACCOUNTS: usize = 256;
-/// A record touches two accounts at most.
+/// The maximum number of accounts in a segment: each record touches at most two.
 const ACCOUNTS_MAX: usize = 2 * CHUNK_RECORDS;
 
 /// The SHA-256 of all bytes of a segment's file.
@@ -78,17 +79,17 @@ const ACCOUNTS_MAX: usize = 2 * CHUNK_RECORDS;
 pub struct SegmentHash([u8; 32]);
 
 impl SegmentHash {
-    /// The hash of these bytes.
+    /// Hashes these bytes.
     pub fn of(bytes: &[u8]) -> Self {
         Self(Sha256::digest(bytes).into())
     }
 
-    /// Wraps a hash that was kept elsewhere.
+    /// Wraps a previously stored hash.
     pub const fn new(bytes: [u8; 32]) -> Self {
         Self(bytes)
     }
 
-    /// The 32 bytes.
+    /// Returns the 32 bytes.
     pub const fn bytes(&self) -> &[u8; 32] {
         &self.0
     }
@@ -106,12 +107,12 @@ impl std::fmt::Debug for SegmentHash {
     }
 }
 
-/// The name of a segment's file: its number and its hash, as in `00000012-<64 hex digits>.seg`.
+/// Returns the name of a segment's file, made of its number and hash: `00000012-<64 hex digits>.seg`.
 pub fn file_name(number: u32, hash: &SegmentHash) -> String {
     format!("{number:08}-{hash}.seg")
 }
 
-/// The number and hash that a file name stands for, or `None` where it is not a segment's.
+/// Parses the number and hash from a file name. Returns `None` if it is not a segment's name.
 pub fn parse_file_name(name: &str) -> Option<(u32, SegmentHash)> {
     let (number, hex) = name.strip_suffix(".seg")?.split_once('-')?;
     let mut hash = [0; 32];
@@ -125,7 +126,7 @@ pub fn parse_file_name(name: &str) -> Option<(u32, SegmentHash)> {
     (file_name(parsed.0, &parsed.1) == name).then_some(parsed)
 }
 
-/// An open segment: its directory in memory, everything else read when asked for.
+/// An open segment. Its directory is held in memory; everything else is read on demand.
 pub struct Segment {
     file: Arc<dyn File>,
     path: PathBuf,
@@ -141,39 +142,39 @@ impl std::fmt::Debug for Segment {
 }
 
 impl Segment {
-    /// Opens a segment: reads and checks trailer and directory. `path` is for faults.
+    /// Opens a segment, reading and validating its trailer and directory. `path` is used in errors.
     pub fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, JournalError> {
         let size = file.size().map_err(|source| JournalError::disk(path, "asking for its size", source))?;
         let (directory, number) = Directory::read(&SectionFile { file: &*file, path, number: 0 }, size)?;
         Ok(Self { file, path: path.to_path_buf(), number, size, directory })
     }
 
-    /// Segments are numbered from zero, as their chunks are.
+    /// Returns the segment's number. Segments are numbered from zero, like their chunks.
     pub fn number(&self) -> u32 {
         self.number
     }
 
-    /// Bytes of its file.
+    /// Returns the file size in bytes.
     pub fn size(&self) -> u64 {
         self.size
     }
 
-    /// Where its file is.
+    /// Returns the file's path.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The number of its first record.
+    /// Returns the number of the segment's first record.
     pub fn first(&self) -> RecordNumber {
         first_record(self.number)
     }
 
-    /// What values it holds.
+    /// Returns the zone map, which summarises the values in the segment.
     pub fn zone(&self) -> &Zone {
         &self.directory.zone
     }
 
-    /// How many accounts that it moves.
+    /// Returns the number of accounts that the segment touches.
     pub fn account_count(&self) -> u32 {
         self.directory.accounts
     }
@@ -182,7 +183,7 @@ impl Segment {
         SectionFile { file: &*self.file, path: &self.path, number: self.number }
     }
 
-    /// The fault of a file whose number is not the one in its name.
+    /// Returns the error for a file whose number does not match its name.
     pub(crate) fn misnamed_error(&self) -> JournalError {
         self.source().corrupt(Section::Frame, 0, "its number is not the one in its name")
     }
@@ -191,7 +192,7 @@ impl Segment {
         self.source().corrupt(part, 0, "something leads to it, but there is none")
     }
 
-    /// Reads every byte and compares with the hash that the file was named by.
+    /// Reads the entire file and verifies it against the hash in its name.
     pub fn verify(&self, hash: &SegmentHash) -> Result<(), JournalError> {
         const STEP_BYTES: usize = 1 << 20;
         let mut digest = Sha256::new();
@@ -208,7 +209,7 @@ impl Segment {
         self.compare(SegmentHash(digest.finalize().into()), hash)
     }
 
-    /// All bytes, compared with the hash that the file was named by.
+    /// Returns the entire file after verifying it against the hash in its name.
     pub fn read_all(&self, hash: &SegmentHash) -> Result<Vec<u8>, JournalError> {
         let mut bytes = vec![0; usize::try_from(self.size).unwrap_or(0)];
         self.file
@@ -225,7 +226,7 @@ impl Segment {
         Err(self.source().corrupt(Section::WholeFile, 0, "its SHA-256 is not the one in its name"))
     }
 
-    /// The record at a position, which counts from zero within the segment.
+    /// Returns the record at a zero-based position within the segment.
     pub fn record(&self, position: u32) -> Result<Transfer, JournalError> {
         let (number, row) = block_of(position);
         let block = self.block(number)?;
@@ -233,7 +234,7 @@ impl Segment {
         Ok(block.record(row, self.account_id(debit)?, self.account_id(credit)?))
     }
 
-    /// What the segment knows of an account, or `None` where it has no entry of it.
+    /// Returns the segment's data for an account, or `None` if it has no entry of that account.
     pub fn opening_of(&self, slot: AccountSlot) -> Result<Option<SegmentAccount>, JournalError> {
         let Some(number) = self.directory.page_of(slot) else { return Ok(None) };
         let page = self.account_page(number)?;
@@ -241,7 +242,7 @@ impl Segment {
         self.opening_in(number, &page, row).map(Some)
     }
 
-    /// Every account that the segment touches, by rising slot.
+    /// Iterates over all accounts that the segment touches, in ascending slot order.
     pub fn touches(&self) -> impl Iterator<Item = Result<SegmentAccount, JournalError>> + '_ {
         (0..self.directory.accounts).map(|reference| {
             let (number, row) = page_and_row(reference);
@@ -270,7 +271,7 @@ impl Segment {
         Ok(SegmentAccount { id: page.id(row), slot: page.slot(row), reference, opening, previous, blocks })
     }
 
-    /// Calls `each` with what every touched account had before the segment, in the order of their references.
+    /// Calls `each` with the opening balances of every touched account, in reference order.
     pub fn openings(&self, each: &mut dyn FnMut(AccountSlot, Balances)) -> Result<(), JournalError> {
         for number in 0..narrow(self.directory.account_page_ends.len()) {
             let page = self.account_page(number)?;
@@ -287,7 +288,7 @@ impl Segment {
         Ok(())
     }
 
-    /// The slot of an account, found without a book by looking through the dictionary.
+    /// Finds an account's slot by scanning the dictionary, without needing a book.
     pub fn slot_of(&self, id: AccountId) -> Result<Option<AccountSlot>, JournalError> {
         for number in 0..narrow(self.directory.account_page_ends.len()) {
             let page = self.account_page(number)?;
@@ -298,7 +299,7 @@ impl Segment {
         Ok(None)
     }
 
-    /// The positions of an account's entries, rising.
+    /// Returns the positions of an account's entries in ascending order.
     pub fn positions_of(&self, account: &SegmentAccount) -> Result<Vec<u32>, JournalError> {
         let mut positions = Vec::new();
         for number in account.blocks.iter() {
@@ -309,7 +310,8 @@ impl Segment {
         Ok(positions)
     }
 
-    /// The first position with a stamp at or above the given one; [`CHUNK_RECORDS`] where all are below.
+    /// Returns the first position with a timestamp at or after the given one, or [`CHUNK_RECORDS`] if there
+    /// is none.
     pub fn position_at_timestamp(&self, timestamp: Timestamp) -> Result<u32, JournalError> {
         let number = self.block_at_timestamp(timestamp);
         let first = number * narrow(BLOCK_RECORDS);
@@ -321,12 +323,12 @@ impl Segment {
         Ok(first + narrow(row))
     }
 
-    /// The first block with a stamp at or above the given one; [`BLOCKS`] where all are below.
+    /// Returns the first block with a timestamp at or after the given one, or [`BLOCKS`] if there is none.
     pub(crate) fn block_at_timestamp(&self, timestamp: Timestamp) -> u32 {
         narrow(self.directory.block_timestamps.partition_point(|timestamps| timestamps.max < timestamp))
     }
 
-    /// The stamps of a block, from the directory.
+    /// Returns a block's timestamp range from the directory.
     pub(crate) fn block_timestamps(&self, number: u32) -> Option<&Span<Timestamp>> {
         self.directory.block_timestamps.get(wide(number))
     }
@@ -335,12 +337,12 @@ impl Segment {
         self.block_reusing(number, None)
     }
 
-    /// As [`Segment::block`], into the memory of a block that is not needed any more.
+    /// Like [`Segment::block`], but reuses the memory of a block that is no longer needed.
     pub(crate) fn block_reusing(&self, number: u32, recycled: Option<Block>) -> Result<Block, JournalError> {
         Block::read(&self.source(), &self.extent(number)?, recycled)
     }
 
-    /// As [`Segment::block_over`], but only the rows of an account, which are answered.
+    /// Like [`Segment::block_reusing`], but reads only one account's rows and returns their indexes.
     pub(crate) fn account_rows_reusing(
         &self,
         number: u32,
@@ -360,7 +362,7 @@ impl Segment {
         AccountPage::read(&self.source(), number, self.directory.page_rows(number), &range)
     }
 
-    /// The id behind a reference; the reference just beyond the dictionary is "no account".
+    /// Resolves a reference to an account id. The reference just past the dictionary means "no account".
     fn account_id(&self, reference: u32) -> Result<AccountId, JournalError> {
         if reference == self.directory.accounts {
             return Ok(AccountId::ZERO);
@@ -378,19 +380,19 @@ impl Segment {
     }
 }
 
-/// The number that the header of a segment's bytes states.
+/// Returns the segment number from the header of a segment's bytes.
 pub(crate) fn number_of(bytes: &[u8]) -> Option<u32> {
     let header = bytes.strip_prefix(&MAGIC)?;
     header.get(4..).and_then(<[u8]>::first_chunk::<4>).map(|number| u32::from_le_bytes(*number))
 }
 
-/// The block of a position, and the row in it.
+/// Returns the block and row of a position.
 pub(crate) fn block_of(position: u32) -> (u32, usize) {
     let position = wide(position);
     (narrow(position / BLOCK_RECORDS), position % BLOCK_RECORDS)
 }
 
-/// The number of a segment's first record.
+/// Returns the number of a segment's first record.
 pub(crate) fn first_record(segment: u32) -> RecordNumber {
     RecordNumber::new(u64::from(segment) * u64::from(narrow(CHUNK_RECORDS)))
 }

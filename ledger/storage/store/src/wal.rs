@@ -1,27 +1,32 @@
-//! The write-ahead log: one per node, shared by all its groups (shards), written by one thread.
+//! The write-ahead log: one per node, shared by all its groups (shards) and written by one thread.
 //!
-//! It is a directory of segment files of fixed size, numbered without gaps. A segment is a header block and then
-//! *batches*; a batch is what one [`Wal::commit`] wrote and made durable, begins on a 4,096-byte block and holds
-//! *frames*; a frame is a 64-byte header and a body. Frames are entries (a command of a group at an index) or
-//! controls (what a group's consensus must remember, cut off or let go).
+//! It is a directory of fixed-size segment files, numbered without gaps. A segment is a header block followed
+//! by *batches*. A batch is the data that one [`Wal::commit`] wrote and made durable; it starts on a
+//! 4,096-byte block and contains *frames*. A frame is a 64-byte header and a body. Frames are entries (a
+//! group's command at an index) or controls (consensus state to persist, truncations and purges).
 //!
 //! **Invariants**
-//! - What was durable is never written again: batches begin on fresh blocks, so a torn write cannot hurt them.
-//! - A frame counts only in its place: its checksum covers the log's identity, its segment's number, and the life
-//!   (count of openings) and batch in which it was written. What a recycled file held before is never mistaken for
-//!   the present, nor is what an earlier life left behind a tail that was cut.
-//! - Batches are written one after the other, each after the last one's sync. So a broken frame is a torn tail only
-//!   if nothing of a later batch exists; otherwise it was durable once and is damage: the log refuses to open.
-//! - A segment's header says where its predecessor ended; only the last segment can have a torn tail.
-//! - Every segment begins with the standing controls of all groups, so that releasing older ones loses none.
-//! - After a failed write or sync every further call refuses: what the disk then holds is unknown.
+//! - Durable data is never rewritten: batches start on fresh blocks, so a torn write cannot corrupt earlier
+//!   ones.
+//! - A frame is valid only at its own location. Its checksum covers the log's identity, its segment's number,
+//!   and the epoch (the number of times the log was opened) and batch in which it was written. Neither the
+//!   old content of a recycled file nor frames that an earlier epoch left after a truncated tail can be
+//!   mistaken for current data.
+//! - Batches are written sequentially, each after the previous one's sync. An invalid frame is therefore a
+//!   torn tail only if no part of a later batch exists. Otherwise it was once durable and is corrupt, and the
+//!   log fails to open.
+//! - A segment's header records where its predecessor ended. Only the last segment can have a torn tail.
+//! - Every segment starts with the persistent controls of all groups, so that releasing older segments loses
+//!   none.
+//! - After a failed write or sync, every further call fails, because the disk's contents are unknown.
 //!
-//! Limits: a body of [`BODY_BYTES_MAX`], a kept blob of [`KEEP_BYTES_MAX`], segments below 1 GiB.
+//! Limits: bodies of up to [`BODY_BYTES_MAX`], persistent blobs of up to [`KEEP_BYTES_MAX`], and segments
+//! below 1 GiB.
 //!
-//! Deliberately absent: threads and queues (the caller batches whatever is queued between two commits), compression,
-//! and any retry of a failed sync.
+//! Not included, by design: threads and queues (the caller batches whatever is queued between two commits),
+//! compression, and retrying a failed sync.
 //!
-//! Tested in `wal/tests`: every disk call failing or stopping the machine, torn and lost writes, flipped bits,
+//! Tested in `wal/tests` with a failure or a crash at every disk call, torn and lost writes, flipped bits,
 //! recycled segments, and arbitrary bytes as a segment.
 
 mod error;
@@ -46,10 +51,10 @@ pub use writer::Wal;
 use core::fmt;
 use fen_book::Timestamp;
 
-/// The largest body of an entry: a full batch of records, with room for an envelope.
+/// Maximum size of an entry's body: a full batch of records plus an envelope.
 pub const BODY_BYTES_MAX: usize = (1 << 20) + (1 << 16);
 
-/// The largest blob of [`Control::Keep`]: it is written again into every new segment.
+/// Maximum size of a [`Control::Keep`] blob, which is rewritten into every new segment.
 pub const KEEP_BYTES_MAX: usize = 4096;
 
 macro_rules! number {
@@ -59,11 +64,11 @@ macro_rules! number {
         pub struct $name($inner);
 
         impl $name {
-            /// Wraps the integer as it is.
+            /// Wraps the integer without validation.
             pub const fn new(value: $inner) -> Self {
                 Self(value)
             }
-            /// The integer.
+            /// Returns the integer.
             pub const fn get(self) -> $inner {
                 self.0
             }
@@ -78,15 +83,15 @@ macro_rules! number {
 }
 
 number! {
-    /// Names a group: a shard, or the one ledger of a single node.
+    /// The id of a group: a shard, or the only ledger of a single node.
     GroupId(u32)
 }
 number! {
-    /// The place of an entry in its group's log.
+    /// The index of an entry in its group's log.
     LogIndex(u64)
 }
 number! {
-    /// Names a segment of the log; they are numbered from [`SegmentNumber::FIRST`] on, without gaps.
+    /// The number of a log segment. Segments are numbered from [`SegmentNumber::FIRST`] without gaps.
     SegmentNumber(u64)
 }
 
@@ -102,92 +107,95 @@ impl SegmentNumber {
 /// A command in a group's log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Entry<'a> {
-    /// Whose log.
+    /// The group whose log contains the entry.
     pub group: GroupId,
-    /// Its place there.
+    /// The index in that log.
     pub index: LogIndex,
-    /// The term (and, packed as the group likes, the leader) that it was proposed in; zero on a single node.
+    /// The term in which the entry was proposed, with the leader packed in as the group chooses; zero on a
+    /// single node.
     pub term: u64,
-    /// What kind of command; the log does not look into it.
+    /// The kind of command, which is opaque to the log.
     pub kind: u16,
-    /// The stamp of the command's last event.
+    /// The timestamp of the command's last event.
     pub timestamp: Timestamp,
     /// The command's bytes, at most [`BODY_BYTES_MAX`].
     pub body: &'a [u8],
 }
 
-/// What a group's consensus wants remembered, in order with its entries.
+/// Consensus state that a group persists, ordered with its entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Control<'a> {
-    /// A standing blob (a vote, a committed index): the last one of each name holds, whatever is released.
+    /// A persistent blob, such as a vote or a committed index. The latest one of each name applies and
+    /// survives the release of segments.
     Keep {
-        /// Whose.
+        /// The owning group.
         group: GroupId,
-        /// Which blob of the group.
+        /// The name of the blob within the group.
         name: u16,
         /// At most [`KEEP_BYTES_MAX`] bytes.
         body: &'a [u8],
     },
-    /// The group's entries from `from` on are void; others will take their places.
+    /// Discards the group's entries from `from` on. Other entries will replace them.
     Truncate {
-        /// Whose.
+        /// The owning group.
         group: GroupId,
-        /// The first void one.
+        /// The first discarded index.
         from: LogIndex,
     },
-    /// The group's entries up to `up_to` are not needed any more; holds whatever is released.
+    /// Marks the group's entries up to `up_to` as no longer needed. The mark survives the release of
+    /// segments.
     Purge {
-        /// Whose.
+        /// The owning group.
         group: GroupId,
-        /// The last one not needed.
+        /// The last index that is no longer needed.
         up_to: LogIndex,
-        /// Its term.
+        /// The term of that entry.
         term: u64,
     },
-    /// The group has left this node: nothing of it is kept.
+    /// The group has left this node, and all its state is discarded.
     Forget {
-        /// Which.
+        /// The group that left.
         group: GroupId,
     },
 }
 
-/// A frame as recovery shows it. Bodies lie at addresses that are multiples of 64.
+/// A frame as reported by recovery. Bodies are aligned to 64 bytes in memory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RecoveredFrame<'a> {
     /// A command.
     Entry(Entry<'a>),
-    /// A control; kept blobs and purge marks come again at the beginning of each segment.
+    /// A control. Persistent blobs and purge marks are repeated at the start of each segment.
     Control(Control<'a>),
 }
 
-/// Where a frame lies.
+/// The location of a frame.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Position {
-    /// In which segment.
+    /// The segment.
     pub segment: SegmentNumber,
-    /// At which byte of it.
+    /// The byte offset in the segment.
     pub offset: u32,
-    /// How long its body is.
+    /// The length of the frame's body.
     pub length: u32,
 }
 
-/// How a log is laid out. What is not given here is fixed.
+/// The configurable layout of a log. Everything else is fixed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct WalOptions {
-    /// Which log this is, chosen at random when it is created; files of another log are refused.
+    /// The log's identity, chosen at random when it is created. Files of another log are rejected.
     pub identity: u64,
     /// The size of new segments.
     pub segment_bytes: u64,
-    /// How much is staged at most before it is written without waiting for a commit.
+    /// Maximum number of bytes staged before they are written without waiting for a commit.
     pub staging_bytes: usize,
-    /// How many empty segments [`Spares::fill`] holds in reserve.
+    /// Number of empty segments that [`Spares::fill`] keeps in reserve.
     pub spares_min: usize,
-    /// How many released segments are kept for another life; more are removed.
+    /// Maximum number of released segments retained for reuse. Any more are deleted.
     pub spares_max: usize,
 }
 
 impl WalOptions {
-    /// The layout for a server: segments of 64 MiB, two to sixteen in reserve, up to 8 MiB in one write.
+    /// Returns the layout for a server: 64 MiB segments, two to sixteen spares, and up to 8 MiB per write.
     pub const fn new(identity: u64) -> Self {
         Self { identity, segment_bytes: 64 << 20, staging_bytes: 8 << 20, spares_min: 2, spares_max: 16 }
     }

@@ -1,4 +1,4 @@
-//! Opening an account: the rules in checking order.
+//! The rules for opening an account, in validation order.
 
 use crate::existing;
 use crate::{Model, reject_if};
@@ -6,7 +6,7 @@ use fen_book::CreateAccountStatus as Status;
 use fen_book::{Account, AccountFlags, AccountId, Outcome, Timestamp};
 
 impl Model {
-    /// Opens the account, or says why not.
+    /// Opens the account, or returns the reason for rejecting it.
     pub(crate) fn create_account(&mut self, request: &Account, clock: Timestamp) -> Outcome<Status> {
         if let Err(status) = check_well_formed(request) {
             return Outcome { timestamp: clock, status };
@@ -23,13 +23,13 @@ impl Model {
         }
     }
 
-    /// The account that will be written, none existing with its id, or the first rule that forbids it.
+    /// Returns the account to write, or the first rule that it violates. No account with its id may exist.
     fn validate_new_account(&self, request: &Account, clock: Timestamp) -> Result<Account, Status> {
         self.check_account_fields(request)?;
         self.with_timestamp(request, clock)
     }
 
-    /// The rules that do not look at the stamp.
+    /// Checks the rules that do not depend on the timestamp.
     pub(crate) fn check_account_fields(&self, request: &Account) -> Result<(), Status> {
         assert!(self.opened(request.id).is_none(), "an account is opened once");
         reject_if(
@@ -45,7 +45,7 @@ impl Model {
         reject_if(request.code.is_zero(), Status::CodeMustNotBeZero)
     }
 
-    /// The account with its stamp: the clock's, or its own where it is imported.
+    /// Returns the account with its timestamp: the clock's, or its own if it is imported.
     pub(crate) fn with_timestamp(&self, request: &Account, clock: Timestamp) -> Result<Account, Status> {
         if !request.flags.contains(AccountFlags::IMPORTED) {
             return Ok(Account { timestamp: clock, ..*request });
@@ -57,18 +57,19 @@ impl Model {
         Ok(*request)
     }
 
-    /// An imported account's stamp lies above that of every account, and on that of no transfer.
+    /// An imported account's timestamp must be later than that of every account and must differ from that of
+    /// every transfer.
     fn may_import_account_at(&self, timestamp: Timestamp) -> bool {
         self.accounts.iter().all(|account| account.timestamp < timestamp)
             && self.transfers().all(|transfer| transfer.timestamp != timestamp)
     }
 
-    /// The account as it was opened: balances zero.
+    /// Returns the account as it was opened, with zero balances.
     pub(crate) fn opened(&self, id: AccountId) -> Option<Account> {
         self.accounts.iter().find(|account| account.id == id).copied()
     }
 
-    /// The account with its balances, and `closed` among its flags where it is.
+    /// Returns the account with its balances, and with the `closed` flag if it is closed.
     pub(crate) fn account(&self, id: AccountId) -> Option<Account> {
         let opened = self.opened(id)?;
         let balances = self.balances(id);
@@ -83,13 +84,13 @@ impl Model {
         })
     }
 
-    /// The accounts of these ids, `None` where there is none.
+    /// Returns the accounts with these ids, with `None` for each that does not exist.
     pub fn lookup_accounts(&self, ids: &[AccountId]) -> Vec<Option<Account>> {
         ids.iter().map(|id| self.account(*id)).collect()
     }
 }
 
-/// What is asked of any request before its id is looked up.
+/// Checks the rules that apply to any request before its id is looked up.
 pub(crate) fn check_well_formed(request: &Account) -> Result<(), Status> {
     reject_if(request.reserved != 0, Status::ReservedField)?;
     reject_if(request.flags.has_unknown(), Status::ReservedFlag)?;

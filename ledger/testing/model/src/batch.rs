@@ -1,4 +1,5 @@
-//! What all batches have in common: stamps, chains, and imports being all or nothing by the batch's first event.
+//! Logic common to all batches: timestamps, linked chains, and the rule that the first event determines
+//! whether all events or none are imported.
 
 use crate::Model;
 use fen_book::clearing::is_clearing;
@@ -7,7 +8,7 @@ use fen_book::{
     Timestamp, Transfer, TransferFlags,
 };
 
-/// The statuses that every kind of event shares.
+/// The statuses shared by every kind of event.
 pub(crate) trait ModelStatus: Copy + PartialEq {
     const CREATED: Self;
     const LINKED_EVENT_FAILED: Self;
@@ -52,21 +53,22 @@ shared_statuses!(CreateAccountStatus, of_account, CreateAccountStatus);
 shared_statuses!(CreateTransferStatus, of_transfer, CreateTransferStatus);
 shared_statuses!(OpeningStatus, of_opening, CreateAccountStatus);
 
-/// Something that a batch asks for: an account to open or a transfer to post.
+/// An event in a batch: an account to open or a transfer to post.
 pub(crate) trait BatchEvent: Copy {
     type Status: ModelStatus;
 
-    /// How many stamps it takes.
+    /// The number of timestamps that the event takes.
     const TIMESTAMPS: u64 = 1;
 
     fn is_linked(&self) -> bool;
     fn is_imported(&self) -> bool;
     fn own_timestamp(&self) -> Timestamp;
-    /// Does it, or says why not, having changed nothing. `stamp` is the event's place on the ledger's clock.
+    /// Applies the event, or rejects it without changing anything. `timestamp` is the event's timestamp on
+    /// the ledger's clock.
     fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<Self::Status>;
-    /// Spends the id for good, where the refusal was one of the moment.
+    /// Permanently consumes the id if the rejection was transient.
     fn burn(&self, model: &mut Model, rejection: Self::Status);
-    /// Remembers that these were created as one chain.
+    /// Records that these events were created as one chain.
     fn record_chain(_model: &mut Model, _chain: &[Self]) {}
 }
 
@@ -117,7 +119,7 @@ impl BatchEvent for Transfer {
 impl BatchEvent for AccountOpening {
     type Status = OpeningStatus;
 
-    /// The account's, and that of the transfer of its opening balance.
+    /// One for the account and one for the transfer of its opening balance.
     const TIMESTAMPS: u64 = 2;
 
     fn is_linked(&self) -> bool {
@@ -139,7 +141,8 @@ impl BatchEvent for AccountOpening {
     }
 }
 
-/// Whether the same transfer might have been granted at another moment.
+/// Returns whether a rejection is transient, so that the same transfer might have been accepted at another
+/// time.
 pub(crate) fn is_transient(rejection: CreateTransferStatus) -> bool {
     [
         CreateTransferStatus::DebitAccountNotFound,
@@ -153,7 +156,7 @@ pub(crate) fn is_transient(rejection: CreateTransferStatus) -> bool {
     .contains(&rejection)
 }
 
-/// Runs a batch of which the last event bears `stamp`.
+/// Runs a batch whose last event has the timestamp `timestamp`.
 pub(crate) fn run<E: BatchEvent>(model: &mut Model, events: &[E], timestamp: Timestamp) -> Vec<Outcome<E::Status>> {
     let mut outcomes = Vec::new();
     let mut first = 0;
@@ -165,7 +168,7 @@ pub(crate) fn run<E: BatchEvent>(model: &mut Model, events: &[E], timestamp: Tim
     outcomes
 }
 
-/// A chain goes on as long as its events are linked, and includes the first that is not.
+/// Returns the end of a chain, which extends through the linked events and includes the first unlinked one.
 fn end_of_chain<E: BatchEvent>(events: &[E], first: usize) -> usize {
     let mut last = first;
     while events[last].is_linked() && last + 1 < events.len() {
@@ -174,7 +177,7 @@ fn end_of_chain<E: BatchEvent>(events: &[E], first: usize) -> usize {
     last
 }
 
-/// Runs one chain (of one event, mostly): all its events or none.
+/// Runs one chain, usually of a single event, atomically.
 fn run_chain<E: BatchEvent>(
     model: &mut Model,
     events: &[E],
@@ -215,7 +218,7 @@ fn run_chain<E: BatchEvent>(
     }
 }
 
-/// What is wrong with an event's own stamp, given what its batch's first event is.
+/// Validates an event's own timestamp against whether the batch's first event is imported.
 fn check_timestamp<E: BatchEvent>(event: &E, batch_is_imported: bool, timestamp: Timestamp) -> Option<E::Status> {
     if batch_is_imported && !event.is_imported() {
         return Some(E::Status::IMPORTED_EVENT_EXPECTED);
@@ -235,7 +238,8 @@ fn check_timestamp<E: BatchEvent>(event: &E, batch_is_imported: bool, timestamp:
     None
 }
 
-/// The first stamp of event `index` of `count`, where each takes `each` stamps and the last of all is `stamp`.
+/// Returns the first timestamp of event `index` out of `count`, if every event takes `per_event` timestamps
+/// and the very last is `timestamp`.
 pub(crate) fn timestamp_of(count: usize, index: usize, per_event: u64, timestamp: Timestamp) -> Timestamp {
     let remaining = u64::try_from(count - index).expect("a batch is far smaller than 2^64");
     Timestamp::new(timestamp.get() - remaining * per_event + 1)

@@ -1,4 +1,4 @@
-//! Ending a whole chain of reservations: its open members are posted, or voided, as one linked chain.
+//! Resolves an entire chain of pending transfers: its open members are posted or voided as one linked chain.
 
 use crate::journal::{PendingStatus, ModelEntry};
 use crate::{Model, batch};
@@ -7,11 +7,11 @@ use fen_book::{
     Amount, ChainEnd, ChainOutcome, EVENTS_MAX, Outcome, Timestamp, Transfer, TransferFlags, TransferId,
 };
 
-/// An end takes as many stamps as a chain can have members, used or not.
+/// Each request takes as many timestamps as a chain can have members, whether or not it uses them.
 const TIMESTAMPS_PER_REQUEST: u64 = EVENTS_MAX as u64;
 
 impl Model {
-    /// Ends chains; the stamps of the last one's members end at `stamp` at the latest.
+    /// Resolves chains. The timestamps of the last chain's members end no later than `timestamp`.
     pub(crate) fn end_chains(&mut self, ends: &[ChainEnd], timestamp: Timestamp) -> Vec<ChainOutcome> {
         let mut outcomes = Vec::new();
         for (index, end) in ends.iter().enumerate() {
@@ -43,11 +43,11 @@ impl Model {
         let transfers = self.resolving_transfers(end);
         let last = Timestamp::new(first.get() + transfers.len() as u64 - 1);
         let outcomes = batch::run(self, &transfers, last);
-        // Of a broken chain the member that broke it tells why; of a whole one, the first member.
+        // For a failed chain, report the member that caused the failure. Otherwise report the first member.
         let decisive = outcomes.iter().find(|outcome| outcome.status != Status::LinkedEventFailed);
         let outcome = *decisive.expect("a chain is whole, or a member broke it");
         if batch::is_transient(outcome.status) {
-            // Whichever member was refused, it was this id that the client was told has failed.
+            // Whichever member was rejected, the failure was reported to the client under this id.
             self.burned.insert(end.id);
         }
         let is_done = outcome.status == Status::Created;
@@ -55,7 +55,7 @@ impl Model {
         ChainOutcome { outcome, members }
     }
 
-    /// Whether the pending transfer that the request names was ended under one of the request's ids.
+    /// Returns whether the request's pending transfer was resolved under one of the request's ids.
     fn was_ended_by(&self, end: &ChainEnd) -> bool {
         self.journal.iter().any(|entry| match entry {
             ModelEntry::Post { transfer, pending } | ModelEntry::Void { transfer, pending } => {
@@ -66,8 +66,8 @@ impl Model {
         })
     }
 
-    /// One post or void for each open member, linked; for a pending transfer that is not open, the one that will be
-    /// refused.
+    /// Builds one linked post or void for each open member. If the pending transfer is not open, builds the
+    /// single transfer that will be rejected.
     fn resolving_transfers(&self, end: &ChainEnd) -> Vec<Transfer> {
         let members = self.open_members(end.pending_id);
         let pending_ids = if members.is_empty() { vec![end.pending_id] } else { members };
@@ -83,7 +83,7 @@ impl Model {
         pending_ids.iter().enumerate().map(to_transfer).collect()
     }
 
-    /// The pending transfers that came in one chain with this one and are open as it is, in the chain's order.
+    /// Returns the open pending transfers in the same chain as this open one, in chain order.
     fn open_members(&self, id: TransferId) -> Vec<TransferId> {
         let single = vec![id];
         let chain = self.chains.iter().find(|chain| chain.contains(&id)).unwrap_or(&single);

@@ -1,9 +1,10 @@
-//! The model with a clock of its own, as a ledger in memory has: one nanosecond an event, and what `tick` adds.
+//! The model with its own clock, like an in-memory ledger. The clock advances by one nanosecond per event,
+//! plus whatever `tick` adds.
 
 use crate::Model;
 use fen_book::{Behaviour, Command, Reply, TIMESTAMP_MAX, Timestamp};
 
-/// A model and the time. Reading through [`Self::model`] sees everything that is due by now as expired.
+/// A model and its clock. Reads through [`Self::model`] see every overdue pending transfer as expired.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ModelLedger {
     model: Model,
@@ -11,33 +12,34 @@ pub struct ModelLedger {
 }
 
 impl ModelLedger {
-    /// An empty ledger under the newest rules, whose first event will bear the stamp after `start`.
+    /// Creates an empty ledger with the newest behaviour version. Its first event gets the timestamp after
+    /// `start`.
     pub fn new(start: Timestamp) -> Self {
         let mut model = Model::new();
         model.apply(&Command::Behave(&Behaviour::NEWEST), start);
         Self { model, clock: start }
     }
 
-    /// The stamp of the last event, or of the last tick.
+    /// Returns the timestamp of the last event or tick.
     pub fn clock(&self) -> Timestamp {
         self.clock
     }
 
-    /// The books, as of now.
+    /// Returns the current state of the model.
     pub fn model(&self) -> &Model {
         &self.model
     }
 
-    /// Carries out one command at the next stamps.
+    /// Executes one command at the next timestamps.
     pub fn apply(&mut self, command: &Command<'_>) -> Reply {
         self.advance(u64::try_from(command.stamp_count()).expect("stamps are counted in 64 bits"));
         let reply = self.model.apply(command, self.clock);
-        // A reader looks at the clock as it is now, which this command itself has moved.
+        // Readers see the current time, which this command has advanced.
         self.model.apply(&Command::Pulse, self.clock);
         reply
     }
 
-    /// Lets time pass.
+    /// Advances the clock.
     pub fn tick(&mut self, nanoseconds: u64) -> Timestamp {
         self.advance(nanoseconds);
         self.model.apply(&Command::Pulse, self.clock);

@@ -1,8 +1,9 @@
-//! Answering a request whose id exists: `exists`, or the first field that differs.
+//! Results for a request whose id already exists: `exists`, or the first field that differs.
 
 use fen_book::{Account, CreateAccountStatus, CreateTransferStatus, Outcome, Timestamp, Transfer, TransferFlags};
 
-/// Compares the request with the account as it is now (so one that was closed since has different flags).
+/// Compares a request with the account's current state, so an account that has since been closed has
+/// different flags.
 pub(crate) fn account(request: &Account, existing: &Account, clock: Timestamp) -> Outcome<CreateAccountStatus> {
     let differences = [
         (request.flags != existing.flags, CreateAccountStatus::ExistsWithDifferentFlags),
@@ -18,8 +19,8 @@ pub(crate) fn account(request: &Account, existing: &Account, clock: Timestamp) -
     }
 }
 
-/// Compares the request with the transfer as it was granted. `pending` is what a post or a void ended: from it an
-/// empty field was inherited.
+/// Compares a request with the transfer as it was accepted. For a post or void, `pending` is the transfer
+/// that it resolved and from which empty fields were inherited.
 pub(crate) fn transfer(
     request: &Transfer,
     existing: &Transfer,
@@ -56,7 +57,8 @@ pub(crate) fn transfer(
     }
 }
 
-/// Whether a request for this amount could have moved what was moved: a balancing one asks for "at most".
+/// Returns whether the requested amount is consistent with the amount moved. A balancing transfer's amount is
+/// an upper bound.
 fn could_have_moved(request: &Transfer, existing: &Transfer) -> bool {
     if request.flags.intersects(TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT)) {
         request.amount >= existing.amount
@@ -65,7 +67,7 @@ fn could_have_moved(request: &Transfer, existing: &Transfer) -> bool {
     }
 }
 
-/// What a post or a void means: its empty fields are the pending transfer's.
+/// Fills the empty fields of a post or void from its pending transfer.
 pub(crate) fn with_inherited(request: &Transfer, pending: &Transfer) -> Transfer {
     let mut effective = *request;
     if request.debit_account_id.is_zero() {

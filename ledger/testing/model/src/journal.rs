@@ -1,45 +1,46 @@
-//! The journal, and all that is found by re-reading it: balances, the end of a pending transfer, who is closed.
+//! The journal, and the state derived by rereading it: balances, the resolution of pending transfers, and
+//! closed accounts.
 
 use crate::Model;
 use fen_book::{AccountFlags, AccountId, Amount, Balances, Timestamp, Transfer, TransferFlags, TransferId};
 
-/// One thing that happened. What a post, a void or an expiry ends is written beside it, so that an entry says by
-/// itself how it moves the balances.
+/// One journal entry. A post, void or expiry includes the transfer that it resolves, so each entry fully
+/// describes its effect on balances.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ModelEntry {
-    /// Money moved at once.
+    /// A transfer that was posted immediately.
     Plain {
-        /// As granted: `amount` is what was moved.
+        /// The accepted transfer. `amount` is the amount moved.
         transfer: Transfer,
     },
-    /// Money was reserved.
+    /// A reservation.
     Pending {
-        /// As granted: `amount` is what was reserved.
+        /// The accepted transfer. `amount` is the amount reserved.
         transfer: Transfer,
     },
-    /// Reserved money was moved, all or part; the rest was released.
+    /// A reservation was posted in full or in part, and the remainder was released.
     Post {
-        /// As granted: `amount` is what was moved, and empty fields are inherited.
+        /// The accepted transfer. `amount` is the amount moved, and empty fields are inherited.
         transfer: Transfer,
-        /// What it ended.
+        /// The pending transfer that it resolved.
         pending: Transfer,
     },
-    /// Reserved money was released.
+    /// A reservation was released.
     Void {
-        /// As granted.
+        /// The accepted transfer.
         transfer: Transfer,
-        /// What it ended.
+        /// The pending transfer that it resolved.
         pending: Transfer,
     },
-    /// Reserved money was released because its time was up.
+    /// A reservation was released because it timed out.
     Expiry {
-        /// What it ended.
+        /// The pending transfer that expired.
         pending: Transfer,
     },
 }
 
 impl ModelEntry {
-    /// The transfer that a client sent, or `None` for an expiry, which nobody sends.
+    /// Returns the transfer that a client sent, or `None` for an expiry.
     pub fn transfer(&self) -> Option<&Transfer> {
         match self {
             Self::Plain { transfer }
@@ -51,33 +52,33 @@ impl ModelEntry {
     }
 }
 
-/// What has become of a pending transfer.
+/// The state of a pending transfer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PendingStatus {
-    /// It still holds the money.
+    /// The funds are still reserved.
     Open,
     /// Posted, in full or in part.
     Posted,
     /// Voided.
     Voided,
-    /// Its time was up.
+    /// Timed out.
     Expired,
 }
 
-/// A pending transfer that still holds its money.
+/// A pending transfer that is still open.
 #[derive(Clone, Copy)]
 pub(crate) struct Open {
     pub(crate) transfer: Transfer,
 }
 
 impl Open {
-    /// When it ends by itself; `None` is never.
+    /// Returns the expiry time, or `None` if it never expires.
     pub(crate) fn expires_at(&self) -> Option<Timestamp> {
         expiry(&self.transfer)
     }
 }
 
-/// When a pending transfer ends by itself; `None` is never.
+/// Returns a pending transfer's expiry time, or `None` if it never expires.
 pub(crate) fn expiry(pending: &Transfer) -> Option<Timestamp> {
     if pending.timeout.is_zero() {
         return None;
@@ -87,17 +88,17 @@ pub(crate) fn expiry(pending: &Transfer) -> Option<Timestamp> {
 }
 
 impl Model {
-    /// The transfer of this id, as granted.
+    /// Returns the accepted transfer with this id.
     pub(crate) fn transfer(&self, id: TransferId) -> Option<Transfer> {
         self.transfers().find(|transfer| transfer.id == id)
     }
 
-    /// Every transfer as granted, in order of posting.
+    /// Iterates over all accepted transfers in posting order.
     pub(crate) fn transfers(&self) -> impl Iterator<Item = Transfer> + '_ {
         self.journal.iter().filter_map(ModelEntry::transfer).copied()
     }
 
-    /// What has become of the pending transfer `id`.
+    /// Returns the state of the pending transfer `id`.
     pub fn pending_status(&self, id: TransferId) -> PendingStatus {
         for entry in &self.journal {
             match entry {
@@ -114,7 +115,7 @@ impl Model {
         PendingStatus::Open
     }
 
-    /// The pending transfers that still hold money, oldest first.
+    /// Returns the open pending transfers, oldest first.
     pub(crate) fn open_pendings(&self) -> Vec<Open> {
         let mut open: Vec<Open> = Vec::new();
         for entry in &self.journal {
@@ -131,12 +132,13 @@ impl Model {
         open
     }
 
-    /// The balances of an account now: the whole journal re-added.
+    /// Returns an account's current balances, recomputed from the entire journal.
     pub fn balances(&self, id: AccountId) -> Balances {
         recompute_balances(id, &self.journal)
     }
 
-    /// Whether an account is closed now: opened so, or closed by a pending transfer that has not been undone.
+    /// Returns whether an account is closed, either from its creation or by a pending transfer that is still
+    /// open.
     pub(crate) fn is_closed(&self, id: AccountId) -> bool {
         let opened_closed = self
             .accounts
@@ -146,13 +148,13 @@ impl Model {
     }
 }
 
-/// Whether a pending transfer closes this account for as long as it is open.
+/// Returns whether a pending transfer keeps this account closed while it is open.
 fn closes(pending: &Transfer, id: AccountId) -> bool {
     (pending.debit_account_id == id && pending.flags.contains(TransferFlags::CLOSING_DEBIT))
         || (pending.credit_account_id == id && pending.flags.contains(TransferFlags::CLOSING_CREDIT))
 }
 
-/// The balances of an account after these entries, from nothing.
+/// Computes an account's balances from these entries, starting at zero.
 pub(crate) fn recompute_balances(id: AccountId, entries: &[ModelEntry]) -> Balances {
     let mut balances = Balances::default();
     for entry in entries {

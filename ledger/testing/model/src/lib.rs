@@ -1,16 +1,17 @@
-//! The naive model of accounts and transfers: the book as one would write it if speed did not matter.
+//! A naive reference model of accounts and transfers: the book as one would write it if speed did not matter.
 //!
-//! It keeps what was asked for and granted, and nothing that follows from it: no balance, no state of a pending
-//! transfer, no "closed" mark. Each of these is found by re-reading the whole journal, every time, so there is no
-//! running figure that could drift. A chain is undone by going back to a copy of everything. The book is run beside
-//! this model, command by command, and must give the same answers.
+//! It stores only accepted requests and no derived state: no balances, no pending transfer states and no
+//! "closed" flag. Each of these is recomputed from the entire journal on every use, so no running total can
+//! drift. A chain is rolled back by restoring a full copy. Tests run the book alongside this model, command
+//! by command, and require identical results.
 //!
-//! **Invariants.** A refusal changes nothing but the set of burned ids. The journal only grows.
+//! **Invariants.** A rejection changes nothing except the set of burned ids. The journal is append-only.
 //!
-//! **Limits.** Work grows with the square of the journal: it is meant for thousands of entries, not millions.
+//! **Limits.** The cost is quadratic in the journal's length, so the model suits thousands of entries, not
+//! millions.
 //!
-//! **Absent on purpose.** Every line that the book could share: agreement between two copies of one mistake proves
-//! nothing. What the two share is what crosses the border: records, statuses, filters.
+//! **No shared logic, by design.** Agreement between two copies of the same mistake proves nothing. The model
+//! shares only interface types with the book: records, statuses and filters.
 
 #![allow(
     clippy::missing_panics_doc,
@@ -36,35 +37,36 @@ use fen_book::loan::product::Product;
 use fen_book::{Account, AccountId, Amount, Behaviour, Command, Reply, Timestamp, TransferId};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Everything there is to know about a ledger: what was opened, what was posted, and which ids are spent.
+/// The complete state of a ledger: its accounts, its postings and its burned ids.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Model {
-    /// In order of opening, as they were asked for, with their stamps; the balances here are always zero.
+    /// The accounts as requested, with their timestamps, in order of creation. Their balances here are always
+    /// zero.
     accounts: Vec<Account>,
-    /// In order of posting.
+    /// The entries, in posting order.
     journal: Vec<ModelEntry>,
-    /// Ids of transfers that were refused for a reason of the moment, and stay refused.
+    /// The ids of transfers that were rejected for a transient reason. They stay rejected.
     burned: BTreeSet<TransferId>,
-    /// How far accounts may go beyond their flag's rule.
+    /// The amount by which each account may exceed the bound set by its balance flag.
     limits: BTreeMap<AccountId, Amount>,
     /// Accounts whose limit was changed after they were opened.
     changed_limits: BTreeSet<AccountId>,
-    /// The transfers that were linked together, chain by chain.
+    /// The ids of linked transfers, grouped by chain.
     chains: Vec<Vec<TransferId>>,
-    /// Every version of every product, in the order in which they came into force.
+    /// Every version of every product, in order of activation.
     products: Vec<Product>,
-    /// The rules in force.
+    /// The current behaviour version.
     behaviour: Behaviour,
 }
 
 impl Model {
-    /// An empty ledger.
+    /// Creates an empty ledger.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Carries out one command of the log. `stamp` is the last that it takes, one for each record that it can make.
-    /// What fell due before the first of them has expired before the command begins.
+    /// Executes one command from the log. The command uses one timestamp per record that it can create, and
+    /// `timestamp` is the last of them. Pending transfers that are due before the first one expire first.
     pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp) -> Reply {
         self.expire_due(before(timestamp, command.stamp_count()));
         match command {
@@ -89,12 +91,12 @@ impl Model {
         }
     }
 
-    /// Everything that was posted, in order.
+    /// Returns all journal entries in order.
     pub fn journal(&self) -> &[ModelEntry] {
         &self.journal
     }
 
-    /// Ends every open pending transfer whose time is up at `now`.
+    /// Expires every open pending transfer that has timed out at `now`.
     fn expire_due(&mut self, now: Timestamp) {
         for pending in self.open_pendings() {
             if pending.expires_at().is_some_and(|end| end <= now) {
@@ -104,13 +106,13 @@ impl Model {
     }
 }
 
-/// The clock just before the first of `count` stamps of which the last is `stamp`.
+/// Returns the time just before the first of `count` timestamps that end at `timestamp`.
 fn before(timestamp: Timestamp, count: usize) -> Timestamp {
     let count = u64::try_from(count).expect("a batch is far smaller than 2^64");
     Timestamp::new(timestamp.get().checked_sub(count).expect("stamps begin above the count of the first batch"))
 }
 
-/// A rule: where `broken` holds, the answer is `status`, and no later rule is looked at.
+/// Applies one rule: returns `status` as an error if the rule is violated, so that later rules are skipped.
 fn reject_if<S>(is_violated: bool, status: S) -> Result<(), S> {
     if is_violated { Err(status) } else { Ok(()) }
 }

@@ -1,4 +1,4 @@
-//! Opening an account with a limit, an opening balance, or both; and changing limits.
+//! Opening an account with a limit, an opening balance or both, and changing limits.
 
 use crate::accounts::check_well_formed;
 use crate::existing;
@@ -10,8 +10,8 @@ use fen_book::{
 };
 
 impl Model {
-    /// Opens the account and posts its opening balance, or does neither and says why not. The transfer bears the
-    /// stamp after the account's.
+    /// Atomically opens the account and posts its opening balance, or returns the reason for rejection. The
+    /// transfer gets the timestamp after the account's.
     pub(crate) fn open_account(&mut self, request: &AccountOpening, clock: Timestamp) -> Outcome<OpeningStatus> {
         let account_status = |account| OpeningStatus { account, transfer: None };
         let rejected = |status| Outcome { timestamp: clock, status };
@@ -51,7 +51,8 @@ impl Model {
         Outcome { timestamp: opened.timestamp, status: account_status(Status::Created) }
     }
 
-    /// What is asked for that an account was not opened with. What its limit was is not known once it was changed.
+    /// Returns the first requested value that differs from how the account was opened. The original limit is
+    /// unknown once it has been changed.
     fn opening_difference(&self, request: &AccountOpening, clock: Timestamp) -> Option<Status> {
         let id = request.account.id;
         let compares_limit = !request.limit.is_zero() && !self.changed_limits.contains(&id);
@@ -66,7 +67,7 @@ impl Model {
         (!is_same).then_some(Status::ExistsWithDifferentOpeningBalance)
     }
 
-    /// The account that will be written, or the first rule that forbids it.
+    /// Returns the account to write, or the first violated rule.
     fn validate_opening(&self, request: &AccountOpening, clock: Timestamp) -> Result<Account, Status> {
         self.check_account_fields(&request.account)?;
         reject_if(!request.limit.is_zero() && !is_limited(&request.account), Status::LimitNeedsALimitingFlag)?;
@@ -77,7 +78,7 @@ impl Model {
         self.with_timestamp(&request.account, clock)
     }
 
-    /// Changes the limits of accounts, the last at `stamp`.
+    /// Changes the limits of accounts. The last change has the timestamp `timestamp`.
     pub(crate) fn set_limits(
         &mut self,
         changes: &[LimitChange],
@@ -112,13 +113,13 @@ impl Model {
         reject_if(used.saturating_sub(covered) > change.limit, SetLimitStatus::BalanceExceedsLimit)
     }
 
-    /// How far an account may go beyond its flag's rule.
+    /// Returns the amount by which an account may exceed the bound set by its balance flag.
     pub fn limit_of(&self, id: AccountId) -> Amount {
         self.limits.get(&id).copied().unwrap_or_default()
     }
 }
 
-/// The transfer that posts an opening balance.
+/// Builds the transfer that posts an opening balance.
 fn opening_transfer(request: &AccountOpening, opened: &Account) -> Transfer {
     let debited = !request.opening_debit.is_zero();
     let imported = opened.flags.contains(AccountFlags::IMPORTED);
@@ -135,7 +136,7 @@ fn opening_transfer(request: &AccountOpening, opened: &Account) -> Transfer {
     }
 }
 
-/// Whether an account has a side that may not exceed the other.
+/// Returns whether one side of an account must not exceed the other.
 fn is_limited(account: &Account) -> bool {
     account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
         || account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)

@@ -1,7 +1,8 @@
-//! Products, as far as accounts and transfers know of them: each has control accounts, of which clients move a few.
+//! Products, as far as they affect accounts and transfers. Each has control accounts, a few of which clients
+//! may post to.
 //!
-//! **Absent on purpose.** Loans: the life that is folded anew is their model. What contradicts itself in a product, and
-//! ids of products so large that they are hashed: the model is given none of these.
+//! **Not modelled, by design.** Loans are not modelled, because refolding their events serves as their model.
+//! The model is also never given inconsistent products or product ids large enough to be hashed.
 
 use crate::Model;
 use fen_book::loan::command::{LoanCommand, LoanReply};
@@ -10,11 +11,11 @@ use fen_book::loan::product::Product;
 use fen_book::loan::product_status::ProductStatus as Status;
 use fen_book::{Account, AccountId, Code, Outcome, TIMESTAMP_MAX, Timestamp, TransferId};
 
-/// The upper half of what is the bank's own.
+/// The upper half of the bank's reserved ids.
 const BANK: u128 = u64::MAX as u128;
 
 impl Model {
-    /// Carries out a command to the loan side that puts a product in force.
+    /// Executes a loan command that activates a product.
     pub(crate) fn loans(&mut self, body: &[u8], timestamp: Timestamp) -> LoanReply {
         let Ok(LoanCommand::PutProduct(product)) = LoanCommand::decode(body) else {
             unreachable!("loans have a model of their own: the life that is folded anew")
@@ -51,13 +52,14 @@ impl Model {
         Status::Created
     }
 
-    /// Whether an account is a product's control account.
+    /// Returns whether an account is a product's control account.
     pub(crate) fn is_control(&self, account: AccountId) -> bool {
         self.products.iter().any(|product| control_accounts(product).any(|id| id == account))
     }
 
-    /// Whether it is one that clients do not move: what buyers of loans (14), funders (16 to 23) and who bears a part of interest
-    /// or losses (24, 25) owe and are owed, money settles that is posted at once.
+    /// Returns whether clients may not post to an account. The exceptions are the settlement accounts of loan
+    /// buyers (14), funders (16 to 23), and subsidy and compensation providers (24, 25), which accept
+    /// immediately posted transfers.
     pub(crate) fn is_closed_to_clients(&self, account: AccountId, is_pending: bool) -> bool {
         let is_settlement_account = matches!(account.get() & 0xff, 14 | 16..=25);
         self.is_control(account) && (is_pending || !is_settlement_account)
@@ -69,7 +71,8 @@ fn control_accounts(product: &Product) -> impl Iterator<Item = AccountId> {
     (0..ROLES as u128).map(move |role| AccountId::new(BANK << 64 | product << 8 | role))
 }
 
-/// Whether a transfer's id is a stamp under the bank's upper half: what the bank itself posts is named so.
+/// Returns whether a transfer id is a timestamp under the bank's upper half, which is the form used for the
+/// bank's own postings.
 pub(crate) fn is_bank_id(id: TransferId) -> bool {
     let lowest = BANK << 64;
     (lowest..=lowest + u128::from(TIMESTAMP_MAX.get())).contains(&id.get())

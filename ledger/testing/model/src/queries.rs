@@ -1,4 +1,4 @@
-//! Looking things up: every record is put to every test of the filter, one after the other.
+//! Queries, implemented by testing every record against every condition of the filter.
 
 use crate::Model;
 use crate::journal::recompute_balances;
@@ -8,14 +8,14 @@ use fen_book::{
 };
 
 impl Model {
-    /// The transfers that debit or credit an account, by the filter.
+    /// Returns the transfers that debit or credit an account and match the filter.
     pub fn account_transfers(&self, filter: &AccountFilter) -> Vec<Transfer> {
         let results = self.transfers().filter(|transfer| matches_account_filter(filter, transfer)).collect();
         order_and_limit(results, filter.reversed, filter.limit)
     }
 
-    /// The balances of an account after each of the transfers that [`Self::account_transfers`] gives; nothing
-    /// for an account without `history`.
+    /// Returns an account's balances after each transfer that [`Self::account_transfers`] returns. The result
+    /// is empty for an account without `history`.
     pub fn account_balances(&self, filter: &AccountFilter) -> Vec<BalanceLine> {
         let keeps_history = self
             .opened(filter.account_id)
@@ -34,7 +34,7 @@ impl Model {
         order_and_limit(lines, filter.reversed, filter.limit)
     }
 
-    /// What is reserved on an account, oldest first.
+    /// Returns an account's open reservations, oldest first.
     pub fn pendings_of(&self, id: AccountId) -> Vec<OpenPending> {
         let open = self.open_pendings().into_iter();
         open.filter(|pending| {
@@ -48,13 +48,13 @@ impl Model {
         .collect()
     }
 
-    /// An account, how far it may go, and what is reserved on it.
+    /// Returns an account with its limit and open reservations.
     pub fn position(&self, id: AccountId) -> Option<Position> {
         let account = self.account(id)?;
         Some(Position { account, limit: self.limit_of(id), pendings: self.pendings_of(id) })
     }
 
-    /// The accounts that pass the filter.
+    /// Returns the accounts that match the filter.
     pub fn query_accounts(&self, filter: &QueryFilter) -> Vec<Account> {
         let results = self
             .accounts
@@ -72,7 +72,7 @@ impl Model {
         order_and_limit(results, filter.reversed, filter.limit)
     }
 
-    /// The transfers that pass the filter.
+    /// Returns the transfers that match the filter.
     pub fn query_transfers(&self, filter: &QueryFilter) -> Vec<Transfer> {
         let results = self
             .transfers()
@@ -100,12 +100,12 @@ fn matches_account_filter(filter: &AccountFilter, transfer: &Transfer) -> bool {
         && field_matches(filter.code, transfer.code.get())
 }
 
-/// Zero is no test.
+/// Tests one field. A filter value of zero matches everything.
 fn field_matches<T: Copy + Default + PartialEq>(expected: T, actual: T) -> bool {
     expected == T::default() || expected == actual
 }
 
-/// Zero is no bound; a bound that no stamp can have finds nothing.
+/// Tests a timestamp against a range. Zero means unbounded, and an out-of-range bound matches nothing.
 fn in_time_range(timestamp: Timestamp, min: Timestamp, max: Timestamp) -> bool {
     min <= TIMESTAMP_MAX && max <= TIMESTAMP_MAX && (min.is_zero() || timestamp >= min) && (max.is_zero() || timestamp <= max)
 }

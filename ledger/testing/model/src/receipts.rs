@@ -1,11 +1,11 @@
-//! Transfers answered with what their accounts held right after them.
+//! Transfers that return the balances of their accounts immediately after posting.
 
 use crate::journal::recompute_balances;
 use crate::{Model, batch};
 use fen_book::{CreateTransferStatus, Receipt, Timestamp, Transfer};
 
 impl Model {
-    /// Posts a batch; the balances are found by re-adding the journal up to each of its transfers.
+    /// Posts a batch, and recomputes the balances from the journal up to each transfer.
     pub(crate) fn receipts(&mut self, events: &[Transfer], timestamp: Timestamp) -> Vec<Receipt> {
         let mut receipts = Vec::new();
         for (event, outcome) in events.iter().zip(batch::run(self, events, timestamp)) {

@@ -1,4 +1,4 @@
-//! Posting a transfer: the rules in checking order, for money moved or reserved, and for the end of a reservation.
+//! The rules for posting, reserving and resolving transfers, in the order in which they are checked.
 
 use crate::existing::{self, with_inherited};
 use crate::journal::{PendingStatus, ModelEntry, expiry};
@@ -12,7 +12,7 @@ use fen_book::{
 };
 
 impl Model {
-    /// Posts, reserves, or ends a reservation; or says why not.
+    /// Posts a transfer, reserves funds or resolves a reservation, or returns the reason for rejection.
     pub(crate) fn create_transfer(&mut self, request: &Transfer, clock: Timestamp) -> Outcome<Status> {
         let rejected = |status| Outcome { timestamp: clock, status };
         if let Err(status) = well_formed(request) {
@@ -40,7 +40,7 @@ impl Model {
         }
     }
 
-    /// Money moved or reserved: what will be written, or the first rule that forbids it.
+    /// Validates a plain or pending transfer. Returns the entry to write, or the first violated rule.
     fn validate_movement(&self, request: &Transfer, clock: Timestamp) -> Result<ModelEntry, Status> {
         reject_if(request.debit_account_id.is_zero(), Status::DebitAccountIdMustNotBeZero)?;
         reject_if(request.debit_account_id.is_max(), Status::DebitAccountIdMustNotBeIntMax)?;
@@ -78,7 +78,7 @@ impl Model {
         Ok(if pending { ModelEntry::Pending { transfer } } else { ModelEntry::Plain { transfer } })
     }
 
-    /// The stamp that a movement will bear: the clock's, or its own where it is imported.
+    /// Returns a transfer's timestamp: its own if it is imported, otherwise the clock's.
     fn timestamp_for(
         &self,
         request: &Transfer,
@@ -97,13 +97,13 @@ impl Model {
         Ok(timestamp)
     }
 
-    /// An imported transfer's stamp lies above that of every transfer, and on that of no account.
+    /// Returns whether an imported timestamp is later than every transfer's and differs from every account's.
     fn may_import_transfer_at(&self, timestamp: Timestamp) -> bool {
         self.transfers().all(|transfer| transfer.timestamp < timestamp)
             && self.accounts.iter().all(|account| account.timestamp != timestamp)
     }
 
-    /// The end of a reservation: what will be written, or the first rule that forbids it.
+    /// Validates a post or void. Returns the entry to write, or the first violated rule.
     fn validate_resolution(&self, request: &Transfer, clock: Timestamp) -> Result<ModelEntry, Status> {
         let posts = request.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
         let voids = request.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
@@ -157,7 +157,7 @@ impl Model {
         })
     }
 
-    /// Refuses what would take an account past its other side by more than its limit.
+    /// Rejects a transfer that would make one side of an account exceed the other by more than its limit.
     fn reject_beyond_limits(
         &self,
         transfer: &Transfer,
@@ -181,13 +181,13 @@ impl Model {
         )
     }
 
-    /// The transfers of these ids, `None` where there is none.
+    /// Returns the transfers with these ids, or `None` for an unknown id.
     pub fn lookup_transfers(&self, ids: &[TransferId]) -> Vec<Option<Transfer>> {
         ids.iter().map(|id| self.transfer(*id)).collect()
     }
 }
 
-/// What is asked of any request before its id is looked up.
+/// Applies the checks that precede the id lookup.
 fn well_formed(request: &Transfer) -> Result<(), Status> {
     reject_if(request.flags.has_unknown(), Status::ReservedFlag)?;
     reject_if(request.id.is_zero(), Status::IdMustNotBeZero)?;
@@ -195,7 +195,7 @@ fn well_formed(request: &Transfer) -> Result<(), Status> {
     reject_if(is_bank_id(request.id), Status::IdMustNotBeTheBanksOwn)
 }
 
-/// The flags that make no sense on a post or a void.
+/// The flags that are invalid on a post or void.
 const INVALID_ON_RESOLUTION: TransferFlags = TransferFlags::PENDING
     .with(TransferFlags::BALANCING_DEBIT)
     .with(TransferFlags::BALANCING_CREDIT)
@@ -206,8 +206,8 @@ fn resolves_pending(request: &Transfer) -> bool {
     request.flags.intersects(TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER))
 }
 
-/// What is moved: all that is asked for, or with balancing flags at most what keeps the account within its other
-/// side, which may be nothing.
+/// Returns the amount to move. With balancing flags, this is limited to what keeps the account within its
+/// other side, which may be zero.
 fn balanced_amount(request: &Transfer, debited: &Balances, credited: &Balances) -> Amount {
     let mut amount = request.amount;
     if request.flags.contains(TransferFlags::BALANCING_DEBIT) {
@@ -221,7 +221,7 @@ fn balanced_amount(request: &Transfer, debited: &Balances, credited: &Balances) 
     amount
 }
 
-/// Refuses what would take any balance, or the sum of a side, or the end of the reservation, out of range.
+/// Rejects a transfer that would overflow a balance, the total of one side, or the expiry time.
 fn reject_overflow(transfer: &Transfer, debited: &Balances, credited: &Balances) -> Result<(), Status> {
     let amount = transfer.amount;
     let overflows = |balance: Amount| amount.checked_add(balance).is_none();
@@ -235,12 +235,12 @@ fn reject_overflow(transfer: &Transfer, debited: &Balances, credited: &Balances)
     reject_if(transfer.timestamp.checked_after(transfer.timeout).is_none(), Status::OverflowsTimeout)
 }
 
-/// Sums that the rules keep within 128 bits.
+/// Adds two amounts whose sum the rules keep within 128 bits.
 fn sum(one: Amount, other: Amount) -> Amount {
     one.checked_add(other).expect("pending and posted together stay below 2^128")
 }
 
-/// Whether another shard relies on it.
+/// Returns whether another shard relies on a transfer.
 fn involves_clearing(transfer: &Transfer) -> bool {
     is_clearing(transfer.debit_account_id) || is_clearing(transfer.credit_account_id)
 }

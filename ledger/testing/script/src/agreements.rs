@@ -1,5 +1,5 @@
-//! The lines about money with a purpose and about receivables, by the words of the plain commands. Each is written as the JSON that a
-//! program would send, and read as that is.
+//! Script commands for spending rules, holds and receivables, using the vocabulary of the CLI commands. Each
+//! is converted to the JSON that a client would send and then parsed as such.
 //!
 //! ```text
 //! rule set Funds:Mill payees=Mills:Steel codes=70 until=2026-12-31 payment_max=400.00 rest_to=Bank:Funds
@@ -26,7 +26,7 @@ use fen_json::command::{ExecCommand, parse_command};
 use serde_json::{Map, Value, json};
 
 impl Runner<'_> {
-    /// Carries out a line about agreements; says whether it is one.
+    /// Executes an agreement command. Returns whether the line was one.
     pub(crate) fn agreement_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
         match verb {
             "rule" => self.rule(args)?,
@@ -47,7 +47,7 @@ impl Runner<'_> {
         names.split(',').map(|name| self.names.account(name).get().to_string()).collect()
     }
 
-    /// Sends one order and tells under a name what came of it.
+    /// Sends one operation and outputs its result under a label.
     fn send_agreement(&mut self, label: &str, fields: Map<String, Value>) -> Result<(), String> {
         let line = Value::Object(fields).to_string();
         let json = fen_json::parse(&line).map_err(|malformed| malformed.to_string())?;

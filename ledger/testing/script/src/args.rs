@@ -1,7 +1,7 @@
-//! One line of a script, cut into words and `key=value` options. Every word and option must be used by someone, so
-//! that a misspelt one is an error and not a silent nothing.
+//! Splits a script line into positional arguments and `key=value` options. Every argument and option must be
+//! consumed, so that a misspelling is an error rather than silently ignored.
 
-/// A line of a script.
+/// The arguments of one script line.
 #[derive(Debug)]
 pub(crate) struct ScriptArgs<'a> {
     positional: Vec<&'a str>,
@@ -22,26 +22,26 @@ impl<'a> ScriptArgs<'a> {
         Self { positional, next: 0, options }
     }
 
-    /// The next plain word, or what is missing.
+    /// Returns the next positional argument, or an error that names what is missing.
     pub(crate) fn required(&mut self, description: &str) -> Result<&'a str, String> {
         self.optional().ok_or_else(|| format!("{description} is missing"))
     }
 
-    /// The next plain word, if there is one.
+    /// Returns the next positional argument, if any.
     pub(crate) fn optional(&mut self) -> Option<&'a str> {
         let required = self.positional.get(self.next).copied();
         self.next += usize::from(required.is_some());
         required
     }
 
-    /// The next plain word, if it is one of these.
+    /// Returns the next positional argument if it is one of the given values.
     pub(crate) fn optional_of(&mut self, choices: &[&str]) -> Option<&'a str> {
         let required = self.positional.get(self.next).copied().filter(|required| choices.contains(required));
         self.next += usize::from(required.is_some());
         required
     }
 
-    /// The options that nobody has asked for yet, in the order written.
+    /// Consumes and returns the unused options in their original order.
     pub(crate) fn unused_options(&mut self) -> Vec<(&'a str, &'a str)> {
         let unused = self.options.iter_mut().filter(|(_, _, used)| !*used);
         unused
@@ -52,35 +52,35 @@ impl<'a> ScriptArgs<'a> {
             .collect()
     }
 
-    /// Uses up the next plain word if it is this one.
+    /// Consumes the next positional argument if it equals this value.
     pub(crate) fn consume(&mut self, required: &str) -> bool {
         let found = self.positional.get(self.next) == Some(&required);
         self.next += usize::from(found);
         found
     }
 
-    /// All plain words that are left, as one name: "card-1 post".
+    /// Returns all remaining positional arguments as one name: "card-1 post".
     pub(crate) fn rest(&mut self) -> String {
         let rest = self.positional[self.next..].join(" ");
         self.next = self.positional.len();
         rest
     }
 
-    /// The value of an option, if it is given.
+    /// Returns the value of an option, if present.
     pub(crate) fn option(&mut self, key: &str) -> Option<&'a str> {
         let option = self.options.iter_mut().find(|(name, _, _)| *name == key)?;
         option.2 = true;
         Some(option.1)
     }
 
-    /// The value of an option as a number, if it is given.
+    /// Returns the value of an option as a number, if present.
     pub(crate) fn number<T: std::str::FromStr>(&mut self, key: &str) -> Result<Option<T>, String> {
         self.option(key)
             .map(|text| text.parse().map_err(|_| format!("{key}={text} is not a number in range")))
             .transpose()
     }
 
-    /// Whether the option says `yes`.
+    /// Returns whether the option is set to `yes`.
     pub(crate) fn flag(&mut self, key: &str) -> Result<bool, String> {
         match self.option(key) {
             None | Some("no") => Ok(false),
@@ -89,7 +89,7 @@ impl<'a> ScriptArgs<'a> {
         }
     }
 
-    /// All options at once, in the order written.
+    /// Consumes and returns all options in their original order.
     pub(crate) fn all_options(&mut self) -> Vec<(&'a str, &'a str)> {
         for option in &mut self.options {
             option.2 = true;
@@ -97,7 +97,7 @@ impl<'a> ScriptArgs<'a> {
         self.options.iter().map(|(key, value, _)| (*key, *value)).collect()
     }
 
-    /// Complains of whatever nobody asked for.
+    /// Returns an error if any argument or option was not consumed.
     pub(crate) fn finish(self) -> Result<(), String> {
         if let Some(required) = self.positional.get(self.next) {
             return Err(format!("`{required}` has no meaning here"));

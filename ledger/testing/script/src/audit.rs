@@ -1,4 +1,5 @@
-//! The last line of every act: all accounts of a ledger added up, and all its transfers beside them.
+//! The audit that ends every script section: it totals the accounts of each ledger and compares them with its
+//! transfers.
 
 use crate::Subject;
 use crate::money::Currency;
@@ -6,7 +7,7 @@ use fen_book::{Account, QueryFilter, Transfer, TransferFlags};
 use num_bigint::BigUint;
 use std::collections::BTreeMap;
 
-/// What a ledger's accounts and transfers come to. Totals can pass 2^128 although no account does.
+/// The totals of a ledger's accounts and transfers. They can exceed 2^128 even though no single account does.
 #[derive(Default)]
 struct Totals {
     debits_posted: BigUint,
@@ -16,7 +17,7 @@ struct Totals {
     transferred: BigUint,
 }
 
-/// One line for each ledger, or what is wrong with the books.
+/// Returns one line per ledger, or an error if the ledger is inconsistent.
 pub(crate) fn lines(subject: &mut dyn Subject) -> Result<Vec<String>, String> {
     let everything = QueryFilter { limit: u32::MAX, ..QueryFilter::default() };
     let accounts = subject.query_accounts(&everything);
@@ -48,7 +49,7 @@ pub(crate) fn lines(subject: &mut dyn Subject) -> Result<Vec<String>, String> {
     Ok(lines)
 }
 
-/// That loans and control accounts agree, or what does not.
+/// Returns a line confirming that loans match their control accounts, or an error listing the mismatches.
 pub(crate) fn audit_loans(subject: &mut dyn Subject) -> Result<String, String> {
     let errors = subject.loan_discrepancies();
     if errors.is_empty() { Ok("audit: loans = control accounts".to_owned()) } else { Err(errors.join("; ")) }

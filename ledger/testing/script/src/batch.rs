@@ -1,34 +1,34 @@
-//! The events that a script has put together and not sent yet.
+//! The events that a script has collected but not yet sent.
 
 use fen_book::{AccountOpening, Transfer};
 
-/// How an event's outcome is told.
+/// The output format for an event's outcome.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum OutputFormat {
-    /// A line of words; for accounts nothing where all is well.
+    /// A line of text. For accounts, nothing is output on success.
     Text(String),
-    /// The same, with what the accounts hold after it.
+    /// A line of text followed by the resulting account balances.
     Receipt(String),
-    /// The bare status behind the changed fields.
+    /// The changed fields followed by the bare status.
     Fields(String),
 }
 
-/// What the last event of a chain is linked to.
+/// The link flag of a chain's last event.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ChainTermination {
-    /// It is not linked: the chain ends with it.
+    /// The event is not linked, so it ends the chain.
     End,
-    /// It is linked, but nothing follows.
+    /// The event is linked, but no event follows.
     Dangling,
 }
 
-/// The events that the lines since `batch` or `chain` have put together.
+/// The events collected since `batch` or `chain`.
 #[derive(Default)]
 pub(crate) struct Batch {
     pub(crate) accounts: Vec<(AccountOpening, OutputFormat)>,
     pub(crate) transfers: Vec<(Transfer, OutputFormat)>,
-    /// Within `chain`.
+    /// Set while inside `chain`.
     pub(crate) chain: Option<ChainTermination>,
-    /// Whether `chain` stands within `batch`, so that its end is not yet the end of the batch.
+    /// Whether `chain` is nested in `batch`, so that its end does not end the batch.
     pub(crate) nested: bool,
 }

@@ -1,4 +1,4 @@
-//! The book as a subject: in memory, with all of its journal.
+//! The book as a test subject, in memory with its entire journal.
 
 use crate::Subject;
 use fen_book::deposit::view::DepositView;
@@ -10,14 +10,14 @@ use fen_book::{
     Prefetch, QueryFilter, Reply, Timestamp, Transfer, TransferId,
 };
 
-/// A book and the time.
+/// A book and its clock.
 pub struct BookSubject {
     book: Book,
     clock: Timestamp,
 }
 
 impl BookSubject {
-    /// An empty book whose first event will bear the stamp after `start`.
+    /// Creates an empty book whose first event gets the timestamp after `start`.
     pub fn new(start: Timestamp) -> Self {
         let mut book = Book::new();
         book.behave(Behaviour::NEWEST);
@@ -30,7 +30,7 @@ impl Subject for BookSubject {
         let count = u64::try_from(command.stamp_count()).expect("stamps are counted in 64 bits");
         self.clock = Timestamp::new(self.clock.get() + count);
         let reply = self.book.apply(command, self.clock, &Prefetch::nothing());
-        // A reader looks at the clock as it is now, which this command itself has moved.
+        // Readers see the current time, which this command has advanced.
         self.book.apply(&Command::Pulse, self.clock, &Prefetch::nothing());
         reply
     }

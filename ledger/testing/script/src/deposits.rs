@@ -1,4 +1,5 @@
-//! The lines about accounts that earn. Each is written as the JSON that a program would send, and read as that is.
+//! Script commands for interest-bearing accounts. Each is converted to the JSON that a client would send and
+//! then parsed as such.
 //!
 //! ```text
 //! deposit product demand                           as ops/examples/deposits/demand.toml has it
@@ -22,7 +23,7 @@ use fen_book::{AccountFilter, Amount, Command, EVENTS_MAX, Reply};
 use fen_json::command::{ExecCommand, parse_command};
 use serde_json::{Map, Value, json};
 
-/// What the bank posts to a deposit, by the code of the transfer.
+/// The labels of the bank's postings to a deposit, by transfer code.
 const POSTINGS: [(u16, &str); 5] = [
     (INTEREST_CODE, "interest"),
     (TAX_CODE, "tax"),
@@ -32,7 +33,7 @@ const POSTINGS: [(u16, &str); 5] = [
 ];
 
 impl Runner<'_> {
-    /// Carries out a line about deposits; says whether it is one.
+    /// Executes a deposit command. Returns whether the line was one.
     pub(crate) fn deposit_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
         if verb != "deposit" {
             return Ok(false);
@@ -96,7 +97,7 @@ impl Runner<'_> {
         self.send_agreements(name, fields, success_text)
     }
 
-    /// Sends one order, and tells under a name what came of it.
+    /// Sends one operation and outputs its result under a label.
     fn send_agreements(&mut self, label: &str, fields: Map<String, Value>, success_text: &str) -> Result<(), String> {
         let line = Value::Object(fields).to_string();
         let json = fen_json::parse(&line).map_err(|malformed| malformed.to_string())?;

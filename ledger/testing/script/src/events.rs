@@ -1,4 +1,4 @@
-//! The lines that ask for something: each is made into an event.
+//! Script commands that create events.
 
 use crate::batch::OutputFormat;
 use crate::money::Currency;
@@ -11,10 +11,10 @@ use fen_book::{
     TimeoutSeconds, Transfer, TransferFlags,
 };
 
-/// How long a pending transfer holds where the script does not say.
+/// The default timeout of a pending transfer.
 const TIMEOUT: &str = "7d";
 
-/// The ledger of a transfer of which neither account exists: CNY.
+/// The ledger used when neither account of a transfer exists: CNY.
 const LEDGER: LedgerCode = LedgerCode::new(156);
 
 impl Runner<'_> {
@@ -158,7 +158,7 @@ impl Runner<'_> {
         Ok(())
     }
 
-    /// A name for a post or void that was given none: "card-1 post", "card-1 post 2".
+    /// Generates a name for an unnamed post or void, such as "card-1 post" or "card-1 post 2".
     fn unused_name(&self, pending: &str, posts: bool) -> String {
         let base = format!("{pending} {}", if posts { "post" } else { "void" });
         let mut name = base.clone();
@@ -170,14 +170,14 @@ impl Runner<'_> {
         name
     }
 
-    /// The currency in which a line's amount is written: the payer's, or the payee's where there is no payer.
+    /// Returns the currency of a line's amount: the payer's, or the payee's if the payer does not exist.
     fn currency_of(&mut self, debit: AccountId, credit: AccountId) -> Currency {
         let found = self.subject.lookup_accounts(&[debit, credit]);
         let account = found.into_iter().flatten().next();
         account.map_or_else(|| Currency::of(LEDGER), |account| Currency::of(account.ledger))
     }
 
-    /// An event written field by field; `again` starts from the last one.
+    /// Parses an event given field by field. `again` starts from the previous one.
     pub(crate) fn fields(
         &mut self,
         args: &mut ScriptArgs<'_>,
@@ -208,7 +208,7 @@ impl Runner<'_> {
         Ok(())
     }
 
-    /// The stamps of the records that these `timestamp` fields name.
+    /// Returns the timestamps of the records that these `timestamp` fields refer to.
     fn referenced_timestamps<'f>(
         &mut self,
         fields: impl Iterator<Item = &'f (&'f str, &'f str)>,
@@ -226,7 +226,7 @@ impl Runner<'_> {
     }
 }
 
-/// The options that every transfer takes, in a transfer that is empty otherwise.
+/// Parses the options common to all transfers into an otherwise empty transfer.
 fn common_fields(args: &mut ScriptArgs<'_>) -> Result<Transfer, String> {
     let imported = args.option("at").map(time::parse_timestamp).transpose()?;
     Ok(Transfer {

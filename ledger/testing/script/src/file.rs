@@ -1,4 +1,4 @@
-//! The file of a script: acts of lines and blessed answers.
+//! The script file format: sections of input lines and expected (blessed) output.
 //!
 //! ```text
 //! # Comments stand on lines of their own.
@@ -11,18 +11,18 @@
 //! # the next act, on the same books
 //! ```
 
-/// Some lines and the answers that they must give.
+/// One section of a script: input lines and their expected output.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct ScriptSection {
-    /// The lines as written, comments and all.
+    /// The input lines as written, including comments.
     pub(crate) lines: Vec<String>,
-    /// The number of the first of them within the file, from 1.
+    /// The 1-based line number of the first input line.
     pub(crate) first_line: usize,
-    /// The blessed answers.
+    /// The expected output.
     pub(crate) output: Vec<String>,
 }
 
-/// Cuts a file into its acts.
+/// Splits a file into its sections.
 pub(crate) fn read(text: &str) -> Vec<ScriptSection> {
     let mut sections = Vec::new();
     let mut section = ScriptSection { lines: Vec::new(), first_line: 1, output: Vec::new() };
@@ -43,7 +43,7 @@ pub(crate) fn read(text: &str) -> Vec<ScriptSection> {
     sections
 }
 
-/// Puts a file together again, with these answers.
+/// Reassembles a file with the given output.
 pub(crate) fn write(sections: &[ScriptSection], output: &[Vec<String>]) -> String {
     let blocks: Vec<String> = sections
         .iter()

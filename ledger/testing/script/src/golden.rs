@@ -1,4 +1,4 @@
-//! Running a folder of scripts against their blessed answers, or blessing what they answer now.
+//! Runs a directory of scripts against their expected output, or blesses their current output.
 
 use crate::run::{self, ScriptRun};
 use crate::{Subject, file};
@@ -6,50 +6,50 @@ use fen_book::Timestamp;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// What is wrong with a script, or with the books under it.
+/// An error in a script, or in the ledger that it runs on.
 #[derive(Debug, thiserror::Error)]
 pub enum ScriptError {
     /// The file cannot be read or written.
     #[error("{path}: {source}")]
     File {
-        /// Which.
+        /// The file's path.
         path: PathBuf,
-        /// Why not.
+        /// The underlying I/O error.
         source: std::io::Error,
     },
-    /// A line makes no sense, or the books do not balance.
+    /// A line is invalid, or the ledger does not balance.
     #[error("{path}: {reason}")]
     Line {
-        /// In which file.
+        /// The script's path.
         path: PathBuf,
-        /// Which line, and why.
+        /// The line and the reason.
         reason: String,
     },
-    /// The answers are not the blessed ones.
+    /// The output differs from the expected output.
     #[error("{path}, act {section}: answers `{actual}`, blessed is `{blessed}` (to bless: cargo xtask bless)")]
     OutputMismatch {
-        /// In which file.
+        /// The script's path.
         path: PathBuf,
-        /// In which act, from 1.
+        /// The 1-based section number.
         section: usize,
-        /// The first blessed line that is not met.
+        /// The first expected line that does not match.
         blessed: String,
-        /// What came in its place.
+        /// The actual line.
         actual: String,
     },
 }
 
-/// What to do where answers are not the blessed ones.
+/// The action to take when the output differs from the expected output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Blessing {
-    /// Complain.
+    /// Report an error.
     Check,
-    /// Write them into the file.
+    /// Write the new output to the file.
     Bless,
 }
 
 impl Blessing {
-    /// `Bless` where the environment says `FEN_BLESS=1`, as `cargo xtask bless` does.
+    /// Returns `Bless` if `FEN_BLESS=1` is set, as it is by `cargo xtask bless`.
     pub fn from_environment() -> Self {
         if std::env::var_os("FEN_BLESS").is_some_and(|value| value == "1") {
             Self::Bless
@@ -59,23 +59,25 @@ impl Blessing {
     }
 }
 
-/// The scripts of accounts and transfers, `scripts/*.fen`, in order of their names.
+/// Returns the scripts for accounts and transfers, `scripts/*.fen`, sorted by name.
 pub fn all() -> Result<Vec<PathBuf>, ScriptError> {
     scripts_in("scripts")
 }
 
-/// The scripts of loans, `scripts/loans/*.fen`, in order of their names. The model knows no loans: these are told on
-/// the book and on ledgers.
+/// Returns the loan scripts, `scripts/loans/*.fen`, sorted by name. The model has no loans, so these run only
+/// on the book and on ledgers.
 pub fn loans() -> Result<Vec<PathBuf>, ScriptError> {
     scripts_in("scripts/loans")
 }
 
-/// The scripts of money with a purpose and of receivables, `scripts/agreements/*.fen`, told as those of loans are.
+/// Returns the scripts for spending rules, holds and receivables, `scripts/agreements/*.fen`. They run like
+/// the loan scripts.
 pub fn agreements() -> Result<Vec<PathBuf>, ScriptError> {
     scripts_in("scripts/agreements")
 }
 
-/// The scripts of accounts that earn, `scripts/deposits/*.fen`, told as those of loans are.
+/// Returns the scripts for interest-bearing accounts, `scripts/deposits/*.fen`. They run like the loan
+/// scripts.
 pub fn deposits() -> Result<Vec<PathBuf>, ScriptError> {
     scripts_in("scripts/deposits")
 }
@@ -94,7 +96,8 @@ fn scripts_in(name: &str) -> Result<Vec<PathBuf>, ScriptError> {
     Ok(paths)
 }
 
-/// Runs one script on the subject that `open` makes, given the moment at which its clock must stand.
+/// Runs one script on the subject that `open` creates. `open` receives the initial time for the subject's
+/// clock.
 pub fn script<'s>(
     path: &Path,
     blessing: Blessing,

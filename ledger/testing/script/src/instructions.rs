@@ -1,9 +1,9 @@
-//! The standing orders that a script has given, with the words of their payments.
+//! The standing orders that a script has created, with the labels of their payments.
 
 use fen_book::BusinessDate;
 use fen_book::batches::Instruction;
 
-/// See the module.
+/// The standing orders of a script.
 #[derive(Default)]
 pub(crate) struct Instructions {
     pub(crate) orders: Vec<(Instruction, String)>,

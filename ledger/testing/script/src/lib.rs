@@ -1,8 +1,9 @@
-//! Golden scripts: the rules of the ledger as stories that a banker can read, with the answers that they must give.
+//! Golden scripts: the ledger's rules as scenarios that a banker can read, together with their expected
+//! output.
 //!
-//! The stories are in `scripts/*.fen`. Each is run on every form of the ledger (a [`Subject`]) and must answer the
-//! same on all of them, letter for letter; each act ends with an audit that re-adds the books. `cargo xtask bless`
-//! writes the answers anew, to be reviewed as one reviews code.
+//! The scenarios are in `scripts/*.fen`. Each runs on every implementation of the ledger (a [`Subject`]) and
+//! must produce identical output on all of them. Each section ends with an audit that recomputes the totals.
+//! `cargo xtask bless` regenerates the expected output, which should be reviewed like code.
 //!
 //! ```text
 //! day 2026-03-02                                 the clock moves to a day's first moment
@@ -33,10 +34,12 @@
 //! deposit                                        accounts that earn: see the module `deposits`
 //! ```
 //!
-//! Stamps are written as a day, as `now`, or as the name of a record, with `+1` or `-1` nanoseconds. Names become
-//! ids in the order of their first use. Amounts are in major units with the currency's decimals, or `max`.
+//! A timestamp is written as a date, as `now` or as a record's name, optionally with `+1` or `-1`
+//! nanoseconds. Names are assigned ids in order of first use. Amounts are in major units with the currency's
+//! decimals, or `max`.
 //!
-//! **Absent on purpose.** Loops, variables, conditions: a script that needs them is a test in Rust.
+//! **Not supported, by design.** Loops, variables and conditions. A script that needs them should be a Rust
+//! test.
 
 mod agreements;
 mod audit;

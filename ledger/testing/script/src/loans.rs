@@ -1,5 +1,6 @@
-//! The lines about loans. Each is written as the JSON that a program would send, and read as that is, so a script's
-//! words mean what they mean everywhere: `rate=`, `periods=`, `score=` and the like are the fields' own names.
+//! Script lines for loans. Each line is converted to the JSON that a client would send and parsed in the same
+//! way, so options mean the same as everywhere else: `rate=`, `periods=`, `score=` and so on are the actual
+//! field names.
 //!
 //! ```text
 //! product microloan                             as ops/examples/products/microloan.toml has it
@@ -39,11 +40,11 @@ use fen_json::products::rate_per;
 use serde_json::{Map, Value};
 use std::path::Path;
 
-/// The yuan, where a loan is not known.
+/// The default currency for an unknown loan.
 const CNY: LedgerCode = LedgerCode::new(156);
 
 impl Runner<'_> {
-    /// Carries out a line about loans; says whether it is one.
+    /// Executes a loan line. Returns `false` if the verb is not a loan verb.
     pub(crate) fn loan_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<bool, String> {
         match verb {
             "product" => self.product(args)?,
@@ -159,7 +160,7 @@ impl Runner<'_> {
         let ExecCommand::DayEnd(through) = read(&fields)? else { return Err("no day-end".to_owned()) };
         let mut loans = 0_u64;
         loop {
-            // A day on which something is to be paid begins with it.
+            // Stop before a day on which a standing order is due, so that the day starts with that payment.
             let next = self.next_standing_order_date().map(|day| BusinessDate::new(day.get() - 1));
             let until = next.map_or(through, |day_before| day_before.min(through));
             let command = LoanCommand::DayEnd { through: until, loans_max: 0 };
@@ -327,7 +328,7 @@ impl Runner<'_> {
     }
 }
 
-/// Components that are not nothing.
+/// Formats the non-zero components.
 fn components(components: &Parts, money: &impl Fn(Money) -> String) -> String {
     let named = [
         ("principal", components.principal),
@@ -356,7 +357,7 @@ fn status_text(status: &str) -> String {
     }
 }
 
-/// What a verb has done.
+/// Returns the past participle of a verb, for the output.
 fn past_participle(verb: &str) -> &'static str {
     match verb {
         "open-line" => "opened",
@@ -375,7 +376,7 @@ fn past_participle(verb: &str) -> &'static str {
     }
 }
 
-/// A product of a folder of the examples, as JSON.
+/// Loads a product from an examples directory as JSON.
 pub(crate) fn example(directory: &str, name: &str) -> Result<Map<String, Value>, String> {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../ops/examples").join(directory);
     let path = directory.join(format!("{name}.toml"));
@@ -387,7 +388,8 @@ pub(crate) fn example(directory: &str, name: &str) -> Result<Map<String, Value>,
     }
 }
 
-/// Sets a field by its path, `limits.borrowers=1`; `yes` and `no` are true and false, `none` takes it out.
+/// Sets a field by its path, as in `limits.borrowers=1`. `yes` and `no` are booleans, and `none` removes the
+/// field.
 pub(crate) fn set(fields: &mut Map<String, Value>, path: &str, text: &str) -> Result<(), String> {
     if let Some((first, rest)) = path.split_once('.') {
         let inner = fields.entry(first).or_insert_with(|| Value::Object(Map::new()));
@@ -408,7 +410,7 @@ pub(crate) fn set(fields: &mut Map<String, Value>, path: &str, text: &str) -> Re
     Ok(())
 }
 
-/// The order that the fields make, as a program's JSON would.
+/// Parses the fields into a command, as if they were a client's JSON.
 fn read(fields: &Map<String, Value>) -> Result<ExecCommand, String> {
     let text = Value::Object(fields.clone()).to_string();
     let json = fen_json::parse(&text).map_err(|malformed| malformed.to_string())?;

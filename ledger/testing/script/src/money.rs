@@ -1,16 +1,16 @@
-//! Amounts as people write them: major units with the currency's decimals, printed back digit for digit.
+//! Human-readable amounts: major units with the currency's decimal places, which round-trip exactly.
 
 use fen_book::{Amount, LedgerCode};
 use num_bigint::BigUint;
 
-/// A currency or asset: what a ledger counts in.
+/// The currency or asset of a ledger.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Currency {
     pub(crate) ledger: LedgerCode,
     decimals: usize,
 }
 
-/// ISO 4217: alphabetic code, number, decimals.
+/// ISO 4217 alphabetic code, numeric code and decimal places.
 const CURRENCIES: [(&str, u32, usize); 7] = [
     ("CNY", 156, 2),
     ("CZK", 203, 2),
@@ -22,7 +22,8 @@ const CURRENCIES: [(&str, u32, usize); 7] = [
 ];
 
 impl Currency {
-    /// By its alphabetic code; any other asset by the bare number of its ledger, counted in whole units.
+    /// Looks up a currency by its alphabetic code. Any other asset is given by its ledger number and has no
+    /// decimal places.
     pub(crate) fn named(name: &str) -> Result<Self, String> {
         if let Some((_, number, decimals)) = CURRENCIES.iter().find(|(code, _, _)| *code == name) {
             return Ok(Self { ledger: LedgerCode::new(*number), decimals: *decimals });
@@ -33,19 +34,19 @@ impl Currency {
         Ok(Self::of(LedgerCode::new(number)))
     }
 
-    /// Of a ledger.
+    /// Returns the currency of a ledger.
     pub(crate) fn of(ledger: LedgerCode) -> Self {
         let found = CURRENCIES.iter().find(|(_, number, _)| *number == ledger.get());
         Self { ledger, decimals: found.map_or(0, |(_, _, decimals)| *decimals) }
     }
 
-    /// What people call it.
+    /// Returns the display name.
     pub(crate) fn name(self) -> String {
         let found = CURRENCIES.iter().find(|(_, number, _)| *number == self.ledger.get());
         found.map_or_else(|| format!("ledger {}", self.ledger), |(code, _, _)| (*code).to_owned())
     }
 
-    /// Reads "100.00"; `max` is the largest amount there is.
+    /// Parses an amount such as "100.00". `max` is the largest possible amount.
     pub(crate) fn amount(self, text: &str) -> Result<Amount, String> {
         if text == "max" {
             return Ok(Amount::MAX);
@@ -59,12 +60,12 @@ impl Currency {
         Ok(Amount::new(amount))
     }
 
-    /// Writes an amount.
+    /// Formats an amount.
     pub(crate) fn print(self, amount: Amount) -> String {
         self.print_sum(&BigUint::from(amount.get()))
     }
 
-    /// Writes a sum of amounts, however large.
+    /// Formats a sum of amounts of any size.
     pub(crate) fn print_sum(self, sum: &BigUint) -> String {
         let digits = sum.to_string();
         if self.decimals == 0 {
@@ -75,7 +76,7 @@ impl Currency {
         format!("{integer_part}.{fraction}")
     }
 
-    /// Writes `plus - minus`, with its sign.
+    /// Formats `plus - minus` with its sign.
     pub(crate) fn print_difference(self, plus: Amount, minus: Amount) -> String {
         let sign = if minus > plus { "-" } else { "" };
         let larger = plus.max(minus);

@@ -1,14 +1,14 @@
-//! A script's names for accounts and transfers, and the ids that stand behind them.
+//! Maps a script's names for accounts and transfers to ids.
 
 use fen_book::{AccountId, EVENTS_MAX, TransferId};
 use std::collections::BTreeMap;
 
-/// Ids are given in the order in which names are first used, in steps as long as a chain can be: the end of a chain
-/// names the first of as many ids. Small numbers stay free for scripts that write ids themselves.
+/// The spacing of ids, which are assigned in order of first use. It covers the longest chain, because ending
+/// a chain uses that many consecutive ids. Small numbers remain free for scripts that specify ids directly.
 const STEP: u128 = 10_000;
 const _: () = assert!(STEP as usize > EVENTS_MAX);
 
-/// Names of one kind of record.
+/// The names of one kind of record.
 #[derive(Debug)]
 struct NameTable {
     ids: BTreeMap<String, u128>,
@@ -20,7 +20,8 @@ impl NameTable {
         Self { ids: BTreeMap::new(), names: BTreeMap::new() }
     }
 
-    /// A number is an id as it is, `max` the largest; any other word gets an id of its own.
+    /// Resolves a name to an id. A number is used as is, `max` is the largest id, and any other name is
+    /// assigned its own id.
     fn id(&mut self, name: &str) -> u128 {
         if name == "max" {
             return u128::MAX;
@@ -82,7 +83,7 @@ impl ScriptNames {
         self.products.id(name)
     }
 
-    /// Lets a name stand for a product's own id.
+    /// Maps a name to a product's actual id.
     pub(crate) fn name_product(&mut self, name: &str, id: u128) {
         self.products.ids.insert(name.to_owned(), id);
     }

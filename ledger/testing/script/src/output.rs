@@ -1,4 +1,4 @@
-//! The answers, in words that a banker reads.
+//! Formats script output so that a banker can read it.
 
 use crate::money::Currency;
 use crate::names::ScriptNames;
@@ -8,22 +8,22 @@ use fen_book::{
     Position, Timestamp, TimeoutSeconds, Transfer, TransferFlags,
 };
 
-/// `rent     refused: exceeds_credits`: the name of what was asked, and what came of it.
+/// Formats a request's name and its result: `rent     refused: exceeds_credits`.
 pub(crate) fn line(label: &str, text: &str) -> String {
     format!("{label:<8} {text}")
 }
 
-/// The same for events written field by field, whose labels are longer.
+/// Formats a result line for a field-by-field event, whose labels are longer.
 pub(crate) fn raw_line(label: &str, status: &str) -> String {
     format!("{label:<44}  {status}")
 }
 
-/// One line of a list, under the name of the transfer that it speaks of.
+/// Formats one line of a list, labelled with the name of its transfer.
 pub(crate) fn list_line(label: &str, text: &str) -> String {
     format!("  {label:<12} {text}")
 }
 
-/// What came of a transfer that was created. `pending` is what it ended.
+/// Formats the result of a created transfer. `pending` is the pending transfer that it ended.
 pub(crate) fn created(request: &Transfer, stored: &Transfer, pending: Option<&Transfer>) -> String {
     let currency = Currency::of(stored.ledger);
     if let Some(pending) = pending {
@@ -59,7 +59,8 @@ fn until(timestamp: Timestamp, timeout: TimeoutSeconds) -> String {
     }
 }
 
-/// `refused: exceeds_credits (available 60.00)`. `debit` and `credit` are the accounts as they are now.
+/// Formats a rejection: `refused: exceeds_credits (available 60.00)`. `debit` and `credit` are the current
+/// account states.
 pub(crate) fn rejected(
     status: CreateTransferStatus,
     debit: Option<&Position>,
@@ -78,7 +79,7 @@ pub(crate) fn rejected(
     available_amount.map_or_else(|| format!("refused: {status}"), |available_amount| format!("refused: {status} (available {available_amount})"))
 }
 
-/// Why an account was not opened; where its opening balance is the reason, why that was not posted.
+/// Formats why an account was not opened and, if the opening balance was the cause, why it was not posted.
 pub(crate) fn opening_status(status: OpeningStatus) -> String {
     match status.transfer {
         Some(transfer) => format!("{} ({transfer})", status.account),
@@ -86,7 +87,7 @@ pub(crate) fn opening_status(status: OpeningStatus) -> String {
     }
 }
 
-/// How much an account with a limit has left.
+/// Formats the available amount of an account with a limit.
 fn available(position: &Position) -> Option<String> {
     let account = &position.account;
     let currency = Currency::of(account.ledger);
@@ -104,8 +105,8 @@ fn available(position: &Position) -> Option<String> {
     }
 }
 
-/// "posted 75.00  pending 40.00 out": what an account's holder sees. An asset of the bank's own is counted from the
-/// debit side.
+/// Formats balances as the account holder sees them: "posted 75.00  pending 40.00 out". The bank's own assets
+/// are counted from the debit side.
 pub(crate) fn balances(balances: &Balances, currency: Currency, asset: bool) -> String {
     let (plus, minus, incoming, outgoing) = if asset {
         (balances.debits_posted, balances.credits_posted, balances.debits_pending, balances.credits_pending)
@@ -121,7 +122,7 @@ pub(crate) fn balances(balances: &Balances, currency: Currency, asset: bool) -> 
     format!("posted {}  pending {pending}", currency.print_difference(plus, minus))
 }
 
-/// "Customers:Anna  posted 75.00  pending 0.00  available 75.00".
+/// Formats a balance line: "Customers:Anna  posted 75.00  pending 0.00  available 75.00".
 pub(crate) fn balance(name: &str, position: &Position) -> String {
     let account = &position.account;
     let currency = Currency::of(account.ledger);
@@ -140,12 +141,12 @@ pub(crate) fn balance(name: &str, position: &Position) -> String {
     text
 }
 
-/// "Anna posted 75.00 pending 40.00 out": what an account held right after a transfer.
+/// Formats an account's balances immediately after a transfer: "Anna posted 75.00 pending 40.00 out".
 pub(crate) fn balance_after(name: &str, after: &Balances, account: &Account) -> String {
     format!("{name} {}", balances(after, Currency::of(account.ledger), is_asset(account)).replace("  ", " "))
 }
 
-/// "  card-1  40.00 until 2026-03-09": one of an account's open reservations.
+/// Formats one of an account's open reservations: "  card-1  40.00 until 2026-03-09".
 pub(crate) fn open_pending(pending: &OpenPending, ledger: LedgerCode, names: &ScriptNames) -> String {
     let amount = Currency::of(ledger).print(pending.amount);
     let until = if pending.expires_at.is_zero() {
@@ -156,12 +157,12 @@ pub(crate) fn open_pending(pending: &OpenPending, ledger: LedgerCode, names: &Sc
     list_line(&names.transfer_name(pending.id), &format!("{amount}{until}"))
 }
 
-/// Whether an account is counted from the debit side.
+/// Returns whether an account is counted from the debit side.
 pub(crate) fn is_asset(account: &Account) -> bool {
     account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
 }
 
-/// One line of a statement: "salary  100.00 from Bank:Cash".
+/// Formats one line of a statement: "salary  100.00 from Bank:Cash".
 pub(crate) fn entry(transfer: &Transfer, account: &Account, names: &ScriptNames) -> String {
     let amount = Currency::of(transfer.ledger).print(transfer.amount);
     let other = if transfer.debit_account_id == account.id {
@@ -182,7 +183,7 @@ pub(crate) fn entry(transfer: &Transfer, account: &Account, names: &ScriptNames)
     list_line(&names.transfer_name(transfer.id), &text)
 }
 
-/// Every field of an account that is not zero, as in `fen exec`; stamps are left out.
+/// Formats an account's non-zero fields as in `fen exec`, omitting timestamps.
 pub(crate) fn account_fields(account: &Account) -> String {
     let fields = [
         ("debits_pending", account.debits_pending.get()),
@@ -200,7 +201,7 @@ pub(crate) fn account_fields(account: &Account) -> String {
     format!("{}{}", non_zero_fields(&fields), flag_names(flags.map(|(name, _)| *name)))
 }
 
-/// Every field of a transfer that is not zero, as in `fen exec`; stamps are left out.
+/// Formats a transfer's non-zero fields as in `fen exec`, omitting timestamps.
 pub(crate) fn transfer_fields(transfer: &Transfer, names: &ScriptNames) -> String {
     let pending = if transfer.pending_id.is_zero() {
         String::new()

@@ -1,4 +1,4 @@
-//! The lines of a script that only look.
+//! Read-only script lines.
 
 use crate::money::Currency;
 use crate::run::Runner;
@@ -6,12 +6,12 @@ use crate::args::ScriptArgs;
 use crate::{output, time};
 use fen_book::{Account, AccountFilter, EVENTS_MAX, Position, QueryFilter, Timestamp};
 
-/// What a query may give where the script sets no limit.
+/// The query limit if the script sets none.
 const LIMIT: u32 = 8_189;
 const _: () = assert!(LIMIT as usize == EVENTS_MAX);
 
 impl Runner<'_> {
-    /// `balance`, `position`, `show`, `statement`, `history`, `query`.
+    /// Executes `balance`, `position`, `show`, `statement`, `history` or `query`.
     pub(crate) fn query_line(&mut self, verb: &str, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         match verb {
             "balance" => self.balance(args).map(|_| ()),
@@ -35,7 +35,7 @@ impl Runner<'_> {
         Ok(position)
     }
 
-    /// `position NAME`: the balance and the open reservations behind it, read at one moment.
+    /// `position NAME`: a consistent view of the balance and its open reservations.
     fn position(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         if let Some(position) = self.balance(args)? {
             let ledger = position.account.ledger;
@@ -153,7 +153,8 @@ impl Runner<'_> {
         })
     }
 
-    /// `from=` and `to=`: a day (all of it) or the name of a record (its stamp), both inclusive.
+    /// Parses `from=` and `to=`. Each is a day (in its entirety) or a record's name (its timestamp), and both
+    /// are inclusive.
     fn period(&mut self, args: &mut ScriptArgs<'_>) -> Result<(Timestamp, Timestamp), String> {
         let from = match args.option("from") {
             Some(text) => self.bound(text, |day_start| day_start)?,

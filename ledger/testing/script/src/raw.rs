@@ -1,5 +1,5 @@
-//! Events written field by field, for the scripts that walk the rules in checking order. Fields have the names that
-//! they have in `fen exec`; amounts are in minor units.
+//! Events specified field by field, for the scripts that test the rules in checking order. Fields have the
+//! same names as in `fen exec`, and amounts are in minor units.
 
 use crate::names::ScriptNames;
 use crate::time;
@@ -8,15 +8,15 @@ use fen_book::{
     TransferFlags,
 };
 
-/// What a word such as `now` refers to.
+/// Resolves symbolic timestamps such as `now`.
 pub(crate) struct TimeContext<'a> {
     /// The ledger's clock before the event.
     pub(crate) now: Timestamp,
-    /// The stamp of a record by its name.
+    /// Looks up a record's timestamp by name.
     pub(crate) lookup: &'a dyn Fn(&str) -> Option<Timestamp>,
 }
 
-/// Sets one field of an opening: of its account, or of what it says more.
+/// Sets one field of an account opening, either on the account or on the opening itself.
 pub(crate) fn set_opening(
     opening: &mut AccountOpening,
     field: &str,
@@ -106,7 +106,7 @@ fn number_or_max(text: &str) -> Result<u128, String> {
     if text == "max" { Ok(u128::MAX) } else { number(text) }
 }
 
-/// "pending|linked", "none", or with bits that have no name: "pending|bit15".
+/// Parses flags such as "pending|linked" or "none". Unnamed bits are written as in "pending|bit15".
 fn flags(text: &str, bits_of: impl Fn(&str) -> Option<u16>) -> Result<u16, String> {
     let mut bits = 0;
     for name in text.split('|').filter(|name| *name != "none") {
@@ -116,7 +116,8 @@ fn flags(text: &str, bits_of: impl Fn(&str) -> Option<u16>) -> Result<u16, Strin
     Ok(bits)
 }
 
-/// "0", "now", "now-5", "now+1", the name of a record (its stamp) with the same, a day, or a bare number.
+/// Parses a timestamp: "0", "now", "now-5", "now+1", a record's name with an optional offset, a day, or a
+/// plain number.
 fn timestamp(text: &str, context: &TimeContext<'_>) -> Result<Timestamp, String> {
     if let Ok(number) = text.parse() {
         return Ok(Timestamp::new(number));

@@ -1,4 +1,4 @@
-//! Runs a script's lines on a subject and collects the answers.
+//! Runs a script on a subject and collects its output.
 
 use crate::Subject;
 use crate::batch::{Batch, ChainTermination};
@@ -14,40 +14,40 @@ use fen_book::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The clock's first day where a script does not begin with `day`.
+/// The initial date for a script that does not begin with `day`.
 const FIRST_DAY: &str = "2026-01-01";
 
-/// What a script gave.
+/// The result of running a script.
 #[derive(Debug, Default)]
 pub struct ScriptRun {
-    /// The answers of each act.
+    /// The output lines of each section.
     pub output: Vec<Vec<String>>,
-    /// Every status that came up for an account.
+    /// Every status returned for an account.
     pub account_statuses: BTreeSet<CreateAccountStatus>,
-    /// Every status that came up for a transfer.
+    /// Every status returned for a transfer.
     pub transfer_statuses: BTreeSet<CreateTransferStatus>,
-    /// Every status that came up for a limit.
+    /// Every status returned for a limit.
     pub limit_statuses: BTreeSet<SetLimitStatus>,
-    /// The name of every status that came up for a loan event or a day-end.
+    /// The name of every status returned for a loan event or a day-end.
     pub loan_statuses: BTreeSet<&'static str>,
-    /// Every status that came up for a product.
+    /// Every status returned for a product.
     pub product_statuses: BTreeSet<ProductStatus>,
 }
 
-/// Which kind of event the last line of fields wrote.
+/// The kind of event that the last field-by-field line specified.
 #[derive(Clone, Copy)]
 pub(crate) enum LineKind {
     Account,
     Transfer,
 }
 
-/// A script being run.
+/// The state of a running script.
 pub(crate) struct Runner<'s> {
     pub(crate) subject: Box<dyn Subject + 's>,
     pub(crate) names: ScriptNames,
     pub(crate) output: Vec<String>,
     pub(crate) batch: Option<Batch>,
-    /// The ledger of every transfer as it was asked for: what a later post's amount is written in.
+    /// The requested ledger of every transfer, which determines the currency of a later post's amount.
     pub(crate) ledgers: BTreeMap<TransferId, LedgerCode>,
     pub(crate) last_account: AccountOpening,
     pub(crate) last_transfer: Transfer,
@@ -55,21 +55,21 @@ pub(crate) struct Runner<'s> {
     /// The currencies of products and loans, by id.
     pub(crate) product_ledgers: BTreeMap<u128, LedgerCode>,
     pub(crate) loan_ledgers: BTreeMap<u128, LedgerCode>,
-    /// What is to be paid again and again.
+    /// The standing orders.
     pub(crate) standing_orders: Instructions,
-    /// Whether any line was about loans, so that the audit is too.
+    /// Whether any line concerned loans, in which case the audit includes them.
     pub(crate) uses_loans: bool,
     pub(crate) run: ScriptRun,
 }
 
-/// The moment at which a script's clock starts.
+/// Returns the initial time of a script's clock.
 pub(crate) fn start(sections: &[ScriptSection]) -> Timestamp {
     let mut lines = sections.iter().flat_map(|section| &section.lines);
     let day = lines.find_map(|line| line.strip_prefix("day ")).unwrap_or(FIRST_DAY);
     time::parse_timestamp(day.trim()).unwrap_or(Timestamp::ZERO)
 }
 
-/// Runs all acts; the error names the line.
+/// Runs all sections. An error includes the line number.
 pub(crate) fn run(sections: &[ScriptSection], subject: Box<dyn Subject + '_>) -> Result<ScriptRun, String> {
     let mut runner = Runner {
         subject,
@@ -160,7 +160,7 @@ impl Runner<'_> {
         Ok(())
     }
 
-    /// The stamp of the account or transfer of this name.
+    /// Returns the timestamp of the account or transfer with this name.
     pub(crate) fn timestamp_of(&mut self, name: &str) -> Option<Timestamp> {
         if self.names.has_account(name) {
             let id = self.names.account(name);

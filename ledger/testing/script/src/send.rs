@@ -1,4 +1,4 @@
-//! Putting events into batches and chains, sending them, and telling what came of them.
+//! Groups events into batches and chains, sends them, and reports the results.
 
 use crate::batch::{Batch, ChainTermination, OutputFormat};
 use crate::run::Runner;
@@ -70,7 +70,7 @@ impl Runner<'_> {
         batch.transfers.push((transfer, output_style));
     }
 
-    /// Sends openings: as bare accounts, where none of them says more than an account does.
+    /// Sends account openings, as plain accounts if none of them uses an opening-specific field.
     fn send_accounts(&mut self, events: &[(AccountOpening, OutputFormat)]) {
         if events.is_empty() {
             return;
@@ -109,7 +109,7 @@ impl Runner<'_> {
         }
     }
 
-    /// Nothing, where an account was opened without a balance: that goes without saying.
+    /// Formats the result of an opening. An account opened without a balance produces no output.
     fn format_opening(
         &self,
         name: &str,
@@ -156,7 +156,7 @@ impl Runner<'_> {
                     } else if is_single {
                         self.format_rejected(request, status)
                     } else {
-                        // What an account had in the midst of a batch cannot be asked for afterwards.
+                        // An account's balance in the middle of a batch cannot be queried afterwards.
                         output::rejected(status, None, None)
                     };
                     output::line(label, &text)
@@ -213,7 +213,7 @@ impl Runner<'_> {
         output::rejected(status, debit.as_ref(), credit.as_ref())
     }
 
-    /// A transfer that must be there.
+    /// Returns a transfer that must exist.
     fn existing_transfer(&mut self, id: TransferId) -> Transfer {
         let existing_transfer = self.subject.lookup_transfers(&[id]).remove(0);
         existing_transfer.unwrap_or_else(|| panic!("{} was created and must be found", self.names.transfer_name(id)))

@@ -1,6 +1,7 @@
-//! Standing orders in scripts: given once, and paid on their days as the end of each day comes to them.
+//! Standing orders in scripts: registered once, and paid on their due dates as day-end reaches them.
 //!
-//! The book keeps them in its register; what falls on a day is told as a `pay` line of that day, named by the order and the day.
+//! The book stores them in its registry. Each due payment is executed as a `pay` line on that day, named
+//! after the order and the day.
 
 use crate::instructions::Instructions;
 use crate::run::Runner;
@@ -58,13 +59,13 @@ impl Runner<'_> {
         reply.outcome.status.to_string()
     }
 
-    /// The next day on which something falls.
+    /// Returns the next day on which a payment is due.
     pub(crate) fn next_standing_order_date(&self) -> Option<BusinessDate> {
         let Instructions { orders: given, last_paid_on: begun } = &self.standing_orders;
         given.iter().filter_map(|(instruction, _)| instruction.next_after(*begun)).min()
     }
 
-    /// Pays what falls on the days up to the bank's.
+    /// Makes the payments due up to the business date.
     pub(crate) fn pay_standing_orders(&mut self, today: BusinessDate) -> Result<(), String> {
         while let Some(day) = self.next_standing_order_date().filter(|day| *day <= today) {
             self.register(&BatchOrder::Begin { day });

@@ -1,4 +1,4 @@
-//! What a script is run on: anything that takes the book's commands and can be read.
+//! The system under test: anything that accepts the book's commands and can be queried.
 
 use fen_book::deposit::view::DepositView;
 use fen_book::loan::view::LoanView;
@@ -10,51 +10,52 @@ use fen_book::{
 };
 use fen_model::ModelLedger;
 
-/// One form of the ledger: the naive model, the book, a ledger on disk, a cluster.
+/// An implementation of the ledger: the naive model, the book, a ledger on disk, or a cluster.
 ///
-/// Its clock stands still but for one nanosecond an event and what [`Self::tick`] adds, so that every form gives
-/// the same stamps. A fault (a full disk, a lost node) is no answer: an implementation panics with it.
+/// Its clock advances only by one nanosecond per event and through [`Self::tick`], so that all
+/// implementations produce the same timestamps. Errors such as a full disk or a lost node are not results: an
+/// implementation panics on them.
 pub trait Subject {
-    /// Called before every line of a script. A form that can restart, check-point or change leaders does so here
-    /// when its seed says so; no answer may change by it.
+    /// Called before every script line. An implementation that can restart, checkpoint or change leaders does
+    /// so here, as its seed dictates. This must not change any result.
     fn between_lines(&mut self) {}
-    /// Carries out one command at the next stamps.
+    /// Executes one command at the next timestamps.
     fn apply(&mut self, command: &Command<'_>) -> Reply;
-    /// Lets time pass.
+    /// Advances the clock.
     fn tick(&mut self, nanoseconds: u64);
-    /// The stamp of the last event or tick.
+    /// Returns the timestamp of the last event or tick.
     fn clock(&self) -> Timestamp;
-    /// `None` in the place of an id that is not found.
+    /// Looks up accounts, returning `None` for each unknown id.
     fn lookup_accounts(&mut self, ids: &[AccountId]) -> Vec<Option<Account>>;
-    /// `None` in the place of an id that is not found.
+    /// Looks up transfers, returning `None` for each unknown id.
     fn lookup_transfers(&mut self, ids: &[TransferId]) -> Vec<Option<Transfer>>;
-    /// One account and its open reservations, at one moment.
+    /// Returns a consistent view of an account and its open reservations.
     fn position(&mut self, id: AccountId) -> Option<Position>;
-    /// One account's entries.
+    /// Returns an account's entries.
     fn account_transfers(&mut self, filter: &AccountFilter) -> Vec<Transfer>;
-    /// One account's balances after each of its entries.
+    /// Returns an account's balances after each of its entries.
     fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalanceLine>;
-    /// Accounts by what they bear.
+    /// Returns the accounts that match a filter.
     fn query_accounts(&mut self, filter: &QueryFilter) -> Vec<Account>;
-    /// Transfers by what they bear.
+    /// Returns the transfers that match a filter.
     fn query_transfers(&mut self, filter: &QueryFilter) -> Vec<Transfer>;
-    /// A loan as of the business date.
+    /// Returns a loan as of the business date.
     fn loan(&mut self, id: u128) -> Option<LoanView> {
         panic!("this form of the ledger tells no stories of loans, such as {id}'s")
     }
-    /// What an account's money may be spent on, and what is held of it.
+    /// Returns an account's spending rule and holds.
     fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {
         panic!("this form of the ledger tells no stories of rules, such as account {account}'s")
     }
-    /// A receivable as of the business date.
+    /// Returns a receivable as of the business date.
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
         panic!("this form of the ledger tells no stories of receivables, such as {id}'s")
     }
-    /// The deposit that an account is, as of the business date.
+    /// Returns an account's deposit as of the business date.
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
         panic!("this form of the ledger tells no stories of deposits, such as account {account}'s")
     }
-    /// What does not agree between loans and control accounts.
+    /// Returns the discrepancies between loans and their control accounts.
     fn loan_discrepancies(&mut self) -> Vec<String> {
         Vec::new()
     }

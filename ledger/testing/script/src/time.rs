@@ -1,4 +1,4 @@
-//! Days, moments and durations as a script writes them.
+//! Parses and formats the dates, times and durations of a script.
 
 use fen_book::Timestamp;
 use jiff::civil::{Date, DateTime};
@@ -8,8 +8,8 @@ use jiff::{SignedDuration, Timestamp};
 const SECOND: u64 = 1_000_000_000;
 const DAY: u64 = 86_400 * SECOND;
 
-/// The first moment of a day, UTC: "2026-03-02"; or a moment: "2026-03-02T10:30:00"; either with "+5" for
-/// nanoseconds more.
+/// Parses the start of a day in UTC ("2026-03-02") or a time ("2026-03-02T10:30:00"). A suffix such as "+5"
+/// adds nanoseconds.
 pub(crate) fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
     let (base, offset) = text.split_once('+').unwrap_or((text, "0"));
     let offset: u64 = offset.parse().map_err(|_| format!("`{offset}` is not a count of nanoseconds"))?;
@@ -23,12 +23,12 @@ pub(crate) fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
     Ok(Timestamp::new(nanoseconds + offset))
 }
 
-/// The last moment of the day that begins at `start`.
+/// Returns the last timestamp of the day that begins at `start`.
 pub(crate) fn end_of_day(start: Timestamp) -> Timestamp {
     Timestamp::new(start.get() + DAY - 1)
 }
 
-/// "7d", "3h", "10m", "90s", "5ns".
+/// Parses a duration such as "7d", "3h", "10m", "90s" or "5ns".
 pub(crate) fn nanoseconds(text: &str) -> Result<u64, String> {
     let split = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (count, unit) = text.split_at(split);
@@ -44,13 +44,13 @@ pub(crate) fn nanoseconds(text: &str) -> Result<u64, String> {
     count.checked_mul(unit).ok_or_else(|| format!("`{text}` is too long"))
 }
 
-/// The same in whole seconds, as a timeout is.
+/// Parses a duration in whole seconds, as used for timeouts.
 pub(crate) fn seconds(text: &str) -> Result<u32, String> {
     let nanoseconds = nanoseconds(text)?;
     u32::try_from(nanoseconds / SECOND).map_err(|_| format!("`{text}` is longer than a timeout can be"))
 }
 
-/// The day of a stamp; with the time of day too where it is a second or more past midnight.
+/// Formats a timestamp as its date, plus the time of day if it is at least a second past midnight.
 pub(crate) fn print(timestamp: Timestamp) -> String {
     let since = SignedDuration::from_nanos_i128(i128::from(timestamp.get()));
     let Ok(time) = Timestamp::from_duration(since) else { return format!("stamp {timestamp}") };

@@ -1,5 +1,5 @@
-//! Every script on the whole ledger: in memory; and on a disk, closed, killed and cut off from power between its lines
-//! wherever a seed says so, with a checkpoint at every turn.
+//! Runs every script on the full ledger, both in memory and on disk. On disk, the ledger checkpoints at every
+//! opportunity and is closed, killed or loses power between lines as the seed dictates.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -19,7 +19,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A clock that stands still until it is set.
+/// A manually advanced clock.
 #[derive(Default)]
 struct ManualClock(AtomicU64);
 
@@ -29,12 +29,12 @@ impl Clock for ManualClock {
     }
 }
 
-/// A ledger on a disk in memory, and what happens to it.
+/// A ledger on an in-memory disk, with fault injection.
 struct OnDisk {
     ledger: Option<Ledger>,
     disk: MemoryDisk,
     manual_clock: Arc<ManualClock>,
-    /// The stamp of the last event or tick. The dial shows it to readers.
+    /// The timestamp of the last event or tick. The manual clock exposes it to readers.
     clock: Timestamp,
     rng: u64,
 }
@@ -206,7 +206,7 @@ fn execute(ledger: &Ledger, command: &Command<'_>) -> Reply {
     ledger.submit(body).unwrap().wait().unwrap()
 }
 
-/// Every script: of accounts and transfers, of loans, of agreements, of deposits.
+/// Returns all scripts: accounts and transfers, loans, agreements and deposits.
 fn all_scripts() -> Vec<PathBuf> {
     let mut paths = golden::all().unwrap();
     paths.extend(golden::loans().unwrap());

@@ -1,4 +1,4 @@
-//! Every script on every form of the ledger, and every status reached by some script.
+//! Runs every script on every ledger implementation, and checks that some script reaches each status.
 
 use fen_book::loan::status::LoanStatus;
 use fen_book::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
@@ -35,8 +35,9 @@ fn book_matches_golden_output_for_loans_agreements_and_deposits() {
     }
 }
 
-/// What no script can say: a loan event is never linked, a day is never out of range where it is written as one, and no
-/// balance of a story leaves 128 bits. Customers' records and closed periods have tests of the book's own.
+/// Statuses that no script can reach: loan events are never linked, a well-formed date is never out of range,
+/// and no scripted balance overflows 128 bits. The book's own tests cover customer records and closed
+/// periods.
 const UNREACHABLE_STATUSES: [&str; 7] = [
     "linked_event_failed",
     "date_out_of_range",
@@ -72,7 +73,7 @@ fn every_status_is_reached_by_some_script() {
         limits.extend(run.limit_statuses);
     }
     assert_eq!(missing(CreateAccountStatus::ALL, &accounts), []);
-    // The model has no spending rules; the book's own tests have one for each of their refusals.
+    // The model has no spending rules; the book's own tests cover each of their rejections.
     let covered_elsewhere = [CreateTransferStatus::OF_SEVERAL_SHARDS, CreateTransferStatus::OF_RULES].concat();
     assert_eq!(missing(CreateTransferStatus::ALL, &transfers), covered_elsewhere);
     assert_eq!(missing(SetLimitStatus::ALL, &limits), []);

@@ -1,5 +1,5 @@
-//! Loan commands in JSON with fields from anywhere: each line is refused in words or carried out, never a panic, and
-//! loans agree with control accounts after each.
+//! Fuzzes JSON loan commands with arbitrary fields. Each line must be executed or rejected with a message,
+//! never panic, and leave the loans in agreement with their control accounts.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -10,7 +10,8 @@ use fen_json::command::{ExecCommand, parse_command};
 use proptest::prelude::*;
 use serde_json::{Map, Value, json};
 
-/// A value for a field: mostly of the right kind, from the edges of what there is; now and then of any kind.
+/// Generates a value for a field: usually of the right type and including boundary values, occasionally of
+/// any type.
 fn value(field: &'static str) -> BoxedStrategy<Value> {
     let text = |choices: &'static [&'static str]| prop::sample::select(choices).prop_map(Value::from).boxed();
     let date = || {
@@ -69,7 +70,7 @@ fn value(field: &'static str) -> BoxedStrategy<Value> {
         .boxed()
 }
 
-/// Some of these fields, each with a value.
+/// Generates an object with the required fields and a random subset of the optional ones.
 fn object(
     required: &'static [&'static str],
     optional: &'static [&'static str],
@@ -190,12 +191,12 @@ fn product() -> BoxedStrategy<Value> {
         .boxed()
 }
 
-/// How many cases a run has: a few, or as many as `PROPTEST_CASES` says.
+/// Returns the number of cases per run: a small default, or `PROPTEST_CASES` if set.
 fn cases() -> u32 {
     std::env::var("PROPTEST_CASES").ok().and_then(|text| text.parse().ok()).unwrap_or(96)
 }
 
-/// A book and its clock.
+/// A book with its clock.
 struct Fixture {
     book: Book,
     clock: u64,

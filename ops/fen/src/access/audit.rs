@@ -1,4 +1,4 @@
-//! `fen audit`: who did what, from the audit streams of all nodes.
+//! `fen audit`: queries the audit streams of all nodes.
 
 use super::{send_request, unexpected_reply};
 use crate::exit::{Exit, Failure, print_stdout};
@@ -11,7 +11,7 @@ use fen_access::request::{AccessReply, Request};
 use fen_access::{Operation, Principal};
 use fen_terms::Day;
 
-/// Lines in one answer of a node.
+/// Maximum number of lines in one node's response.
 const LINES_MAX: usize = 10_000;
 
 /// Show the audit trail: who did what, and what was refused.
@@ -54,7 +54,7 @@ fn operation(text: &str) -> Result<Operation, String> {
 
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
-    // One answer has no more than so many; nought is as many as there are.
+    // A response is limited in size. Zero requests the maximum.
     let limit = if arguments.limit == 0 { LINES_MAX } else { arguments.limit }.min(LINES_MAX - 1);
     let date = |day: Option<Day>| day.map(|day| day.to_string()).unwrap_or_default();
     let query = AuditQuery {
@@ -64,7 +64,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         to: date(arguments.to),
         about: id(&arguments.about).map_or_else(|_| arguments.about.clone(), |number| number.to_string()),
         changes: arguments.changes,
-        // One more than is shown says that there are more.
+        // Request one extra line to detect whether there are more.
         limit: limit + 1,
     };
     let AuditResults { mut entries, failed_nodes, has_more } = block_on(gather(&arguments.reach, query, limit))?;
@@ -109,13 +109,13 @@ fn row(entry: &AuditEntry) -> Vec<String> {
     [at, caller.to_owned()].into_iter().chain(rest.into_iter().cloned()).collect()
 }
 
-/// Lines of all nodes.
+/// The audit lines of all nodes.
 #[derive(Default)]
 struct AuditResults {
     entries: Vec<AuditEntry>,
-    /// Nodes that did not tell theirs, with the reason.
+    /// The nodes that did not return their lines, with the reasons.
     failed_nodes: Vec<(u64, String)>,
-    /// Whether some node has more than is shown.
+    /// Whether any node has more lines than are shown.
     has_more: bool,
 }
 
@@ -134,7 +134,7 @@ async fn gather(connection: &ClusterArgs, query: AuditQuery, limit: usize) -> Re
                 results.entries.extend(reply.drain(reply.len().saturating_sub(limit)..));
             }
             Ok(_) => return Err(unexpected_reply()),
-            // What is refused by one is refused by all.
+            // A request that one node rejects would be rejected by all.
             Err(rejected) if rejected.exit() == Exit::Rejected => return Err(rejected),
             Err(error) => results.failed_nodes.push((node.id, error.to_string())),
         }

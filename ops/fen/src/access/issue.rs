@@ -1,4 +1,4 @@
-//! `fen access issue`: a certificate for a person or a program.
+//! `fen access issue`: issues a certificate for a person or a program.
 
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::errors::ca_failure;

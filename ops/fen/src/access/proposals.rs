@@ -1,4 +1,4 @@
-//! `fen proposals` and `fen approve`: what waits for a second person.
+//! `fen proposals` and `fen approve`: requests awaiting maker-checker approval.
 
 use super::{send_request, command, unexpected_reply};
 use crate::exit::{Exit, Failure, print_stdout};
@@ -116,7 +116,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// What a proposal changes, a line each.
+/// Formats a proposal's effects, one per line.
 fn effects(effects: &[ProposalEffect]) -> String {
     let line =
         |effect: &ProposalEffect| format!("  {}: {} -> {}\n", effect.what, effect.before, effect.after);
@@ -138,7 +138,8 @@ pub(crate) fn approve(arguments: &Approve, json: bool) -> Result<Exit, Failure> 
     let ProposalView { proposal, effects: changes, .. } = view.ok_or_else(|| {
         Failure::rejected(translate!("there is no proposal {}", id)).help("`fen proposals` lists what waits")
     })?;
-    // What is released is what is shown here, whatever happens in between.
+    // The hash ensures that the approved proposal is the one shown here, even if something changes in
+    // between.
     let request = Request::Release { id: *id, hash: proposal.hash() };
     let reply = block_on(async { send_request(&connection.client()?, &request).await })?;
     let AccessReply::Done { text } = reply else { return Err(unexpected_reply()) };

@@ -1,4 +1,4 @@
-//! `fen account limit`: how far an account may be overdrawn.
+//! `fen account limit`: sets an account's overdraft limit.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};

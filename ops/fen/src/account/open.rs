@@ -1,4 +1,4 @@
-//! `fen account open`: an account for a customer, or one of the bank's own.
+//! `fen account open`: opens a customer account or one of the bank's own.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
@@ -73,7 +73,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let outcome = send(connection.as_ref(), &json!({"op": "create_accounts", "events": [event]}))?;
     let name = print::id(id);
     if outcome.is_duplicate() && overdraft.is_some() {
-        // The limit may have been set anew since.
+        // The limit may have been changed since the account was opened.
         let current_limit = connection.position(AccountId::new(id))?.map_or(0, |position| position.limit.get());
         limit = translate!(", may be overdrawn by {}: `fen account limit` changes that", money(ledger, current_limit));
     }

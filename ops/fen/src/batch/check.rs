@@ -1,7 +1,7 @@
-//! `fen batch check`: what a file holds and what would become of it. Nothing is done and nothing is kept.
+//! `fen batch check`: reports a file's contents and what would happen to it. Nothing is executed or stored.
 //!
-//! Without books a file is checked by itself. With them (`--data`, `--endpoint`) its accounts and loans are looked up, and its
-//! items in the files that were submitted before.
+//! Without a ledger, the file is validated on its own. With one (`--data`, `--endpoint`), its accounts and
+//! loans are looked up, and its items are compared with previously submitted files.
 
 use super::check_output::{json, check_text};
 use super::location::Bank;
@@ -32,7 +32,7 @@ pub(super) struct Arguments {
 }
 
 impl Arguments {
-    /// The books that are asked, where some are named.
+    /// Opens the ledger to check against, if one is specified.
     fn bank(&self) -> Result<Option<Bank>, Failure> {
         if self.books.is_missing() {
             return Ok(None);

@@ -1,4 +1,4 @@
-//! What `fen batch check` and `submit` say of a file before anything of it is done.
+//! The output of `fen batch check` and `submit` about a file, before any of it is executed.
 
 use super::output::day;
 use crate::print::{count, decimal, plural};
@@ -21,7 +21,7 @@ fn item_errors_json(errors: &[ItemErrorEntry]) -> Vec<Value> {
     errors.iter().map(error).collect()
 }
 
-/// What a check found, as an object.
+/// Formats a check result as a JSON object.
 pub(super) fn json(check: &Check) -> String {
     let (checked, file) = (&check.inspection.checked, &check.inspection.file);
     let [transfers, disbursements, repayments] = checked.action_counts;
@@ -62,7 +62,7 @@ pub(super) fn json(check: &Check) -> String {
     format!("{line}\n")
 }
 
-/// What is booked on another day than the file states.
+/// Formats the items that are booked on a different day than the file specifies.
 pub(super) fn moved_json(moved: &[MovedItems]) -> Value {
     let one = |moved: &MovedItems| {
         json!({"stated": moved.requested_on.to_string(), "booked_on": moved.booked_on.map(|day| day.to_string()),
@@ -71,7 +71,7 @@ pub(super) fn moved_json(moved: &[MovedItems]) -> Value {
     moved.iter().map(one).collect()
 }
 
-/// What a check found, in words.
+/// Formats a check result as text.
 pub(super) fn check_text(path: &Path, check: &Check) -> String {
     let (checked, file, today) = (&check.inspection.checked, &check.inspection.file, check.today);
     let [transfers, disbursements, repayments] = checked.action_counts;
@@ -144,7 +144,7 @@ fn push_errors(push_line: &mut impl FnMut(&str), total: u64, heading: &str, list
     }
 }
 
-/// What a file pays once more, each named item in a line of its own.
+/// Formats the payments that repeat an earlier file, one line per listed item.
 pub(super) fn repeats_text(repeats: &Duplicates) -> String {
     let mut out = translate!(
         "{} {} paid by an earlier file (same party, id and payee):",
@@ -182,7 +182,7 @@ pub(super) fn repeats_text(repeats: &Duplicates) -> String {
     out
 }
 
-/// An item with another amount than the one that was paid, in a line of its own.
+/// Formats the line for an item whose amount differs from the one already paid.
 fn changed_amount_text(repeat: &Duplicate) -> String {
     let [before, amount] = [repeat.earlier_amount, repeat.amount].map(|amount| money(amount, repeat.ledger));
     let (position, id, earlier) = (repeat.position, &repeat.id, &repeat.earlier_message_id);
@@ -210,10 +210,10 @@ fn changed_amount_text(repeat: &Duplicate) -> String {
     }
 }
 
-/// What to do where an amount is another than the one that was paid.
+/// The remedy for an amount that differs from the one already paid.
 const CHANGED_AMOUNT_HELP: &str = "to correct an amount, pay the difference in an item with an id of its own, or take the first payment back and confirm this one";
 
-/// What no earlier file has paid, each named item in a line of its own.
+/// Formats the items that no earlier file has paid, one line per listed item.
 fn new_items_text(repeats: &Duplicates) -> String {
     let total = repeats.new_count;
     let mut out = translate!("{} {} new:", count(total), plural(total, "item is", "items are"));
@@ -232,7 +232,7 @@ fn push_remainder(out: &mut String, total: u64, listed_count: usize) {
     }
 }
 
-/// What is paid of a file of which earlier ones have paid a part.
+/// Formats which items are skipped and which are paid when earlier files have paid part of a file.
 pub(super) fn skipped_text(repeats: &Duplicates) -> String {
     let skipped = plural(
         repeats.count,
@@ -274,7 +274,7 @@ fn moved_lines(validated: &FileInspection, moved: &[MovedItems]) -> Vec<String> 
     lines
 }
 
-/// What is booked on another day than the file states, a line each.
+/// Formats the items that are booked on a different day than the file specifies, one line per group.
 pub(super) fn moved_text(validated: &FileInspection, moved: &[MovedItems]) -> String {
     moved_lines(validated, moved).iter().fold(String::new(), |out, line| out + line + "\n")
 }

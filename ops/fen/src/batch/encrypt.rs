@@ -1,4 +1,4 @@
-//! `fen batch encrypt`: payment files lie encrypted from then on.
+//! `fen batch encrypt`: enables encryption at rest for payment files.
 
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, plural};
@@ -39,7 +39,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             .help("is the key the one under which they were encrypted? Older keys stand below the new one")
     };
     let source = match (&arguments.key, &arguments.key_command) {
-        // Later commands are given elsewhere.
+        // Later commands may run in a different working directory.
         (Some(file), _) => KeySource::Key(std::path::absolute(file).map_err(io_failure)?),
         (None, Some(command)) => KeySource::KeyCommand(command.clone()),
         (None, None) => return Err(Failure::usage("name the key with --key or --key-command")),

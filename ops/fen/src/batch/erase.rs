@@ -1,6 +1,7 @@
-//! `fen batch erase`: erases what a payer wrote in a file, of one payment or of all.
+//! `fen batch erase`: erases the payer-supplied text of one payment or all payments in a file.
 //!
-//! What stays is what tells that each payment was done once: its ids, accounts and amounts, here and in the books.
+//! The data that proves that each payment was executed once is retained, here and in the ledger: ids,
+//! accounts and amounts.
 
 use super::location::BatchLocation;
 use super::{entry_failure, find};
@@ -46,7 +47,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     print_erased(&erased, ("message_id", &arguments.message_id), "the file has no such payment", json)
 }
 
-/// Tells what came of erasing the texts of something that is named so.
+/// Prints the result of erasing the texts of the named file or instruction.
 pub(super) fn print_erased(
     erased: &EraseResult,
     (field, name): (&str, &str),

@@ -1,9 +1,10 @@
-//! `fen batch item`: what became of one item of a payment file, by the file's message id and the item's own.
+//! `fen batch item`: shows the outcome of one item of a payment file, by the file's message id and the item's
+//! id.
 //!
-//! The id under which the books know an item follows from both (`fen_payments::ids`): it is worked out and looked up, so no
-//! index from items to outcomes is kept, and the answer costs one look-up by id however old it is. **Deliberately
-//! absent.** Why an item was refused, and what later attempts at a collection took: `fen batch result` tells, from the
-//! file's own outcomes. Tested by `ops/fen/tests/batch.rs`.
+//! An item's ledger id is derived from those two ids (`fen_payments::ids`), so no index from items to
+//! outcomes is needed and the query costs one lookup by id, however old the item is. **Deliberately absent.**
+//! Rejection reasons and the amounts collected by later attempts: `fen batch result` reports those from the
+//! file's own outcomes. Tested in `ops/fen/tests/batch.rs`.
 
 use super::find;
 use crate::books::LedgerArguments;

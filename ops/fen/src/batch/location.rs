@@ -1,4 +1,4 @@
-//! Where a file goes: the books that its items are sent to, and the folder in which it lies meanwhile.
+//! The destination of a file: the ledger that receives its items, and the directory in which it is stored.
 
 use crate::books::{LedgerArguments, cluster_for_long_work};
 use crate::exit::Failure;
@@ -12,7 +12,7 @@ use fen_workflows::files;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Where files lie that go to a cluster, if nobody says otherwise.
+/// The default directory for files that are submitted to a cluster.
 pub(super) const FILES: &str = "batches";
 
 /// Which books.
@@ -25,41 +25,41 @@ pub(crate) struct BatchLocation {
     files: Option<PathBuf>,
 }
 
-/// Books, and the folder of files beside them.
+/// A ledger connection and its directory of payment files.
 pub(crate) struct Bank {
     pub(crate) books: Arc<dyn Connection>,
     directory: PathBuf,
-    /// What names them on a command line, for a command that is printed to be pasted.
+    /// The command-line arguments that identify the ledger, for commands printed for copy and paste.
     pub(crate) arguments: String,
 }
 
 impl Bank {
-    /// Books with the files in a folder, or where they usually lie.
+    /// Pairs a ledger with the payment files in its data directory, or in the default directory.
     pub(crate) fn with_default_directory(books: Arc<dyn Connection>, data: Option<&Path>) -> Self {
         let directory = data.map_or_else(|| PathBuf::from(FILES), |data| data.join(FILES));
         Self { books, directory, arguments: String::new() }
     }
 
-    /// Where payment files lie.
+    /// Returns the directory of payment files.
     pub(crate) fn directory(&self) -> &Path {
         &self.directory
     }
 
-    /// What is done with files there.
+    /// Returns the interface for operations on the payment files.
     pub(crate) fn files(&self) -> files::PaymentFiles<'_> {
         files::PaymentFiles::new(&*self.books, &self.directory)
     }
 }
 
 impl LedgerArguments {
-    /// Books that are there, and what payers wrote in the payment files beside them.
+    /// Opens an existing ledger and the payer-supplied texts of its payment files.
     pub(crate) fn open_with_texts(&self) -> Result<(Arc<dyn Connection>, RemittanceStore), Failure> {
         let bank = Bank::with_default_directory(self.open()?, self.directory());
         let texts = bank.files().remittance_store();
         Ok((bank.books, texts))
     }
 
-    /// Books that are there, and the bank's payment files beside them.
+    /// Opens an existing ledger with its payment files.
     pub(crate) fn open_with_files(&self, files: Option<PathBuf>) -> Result<Bank, Failure> {
         BatchLocation::from(self.clone()).with_files(files).open_existing()
     }
@@ -72,22 +72,23 @@ impl From<LedgerArguments> for BatchLocation {
 }
 
 impl BatchLocation {
-    /// With the files in a folder of their own.
+    /// Overrides the directory of payment files.
     pub(crate) fn with_files(self, files: Option<PathBuf>) -> Self {
         Self { files, ..self }
     }
 
-    /// A data directory that may have to be made.
+    /// Opens the ledger, creating its data directory if necessary.
     pub(crate) fn open(&self) -> Result<Bank, Failure> {
         self.connect(open)
     }
 
-    /// Books that are there.
+    /// Opens an existing ledger.
     pub(crate) fn open_existing(&self) -> Result<Bank, Failure> {
         self.connect(open_existing)
     }
 
-    /// Whether others may carry out files there meanwhile: a directory is open once.
+    /// Returns whether other processes may execute files concurrently. A data directory is opened
+    /// exclusively.
     pub(crate) fn is_shared(&self) -> bool {
         self.at.directory().is_none()
     }

@@ -1,4 +1,4 @@
-//! What `fen batch` says, for people and for machines.
+//! Text and JSON output of `fen batch`.
 
 use crate::print::{Column, count, shell_quote, table as print_table};
 use data_encoding::HEXLOWER;
@@ -16,7 +16,7 @@ pub(super) fn day(number: i32) -> Option<String> {
     Day::from_number(number).filter(|_| number != 0).map(|day| day.to_string())
 }
 
-/// One file, as an object.
+/// Formats one file as a JSON object.
 fn entry(entry: &BatchEntry) -> Value {
     let file = &entry.file;
     json!({
@@ -44,7 +44,7 @@ fn entry(entry: &BatchEntry) -> Value {
     })
 }
 
-/// Items a second of a file that is under way, since it goes without a pause, and the seconds that the rest takes at that
+/// Returns the items per second of a running file since it last resumed, and the seconds remaining at that
 /// rate.
 fn throughput(entry: &BatchEntry) -> Option<(f64, f64)> {
     let is_running = matches!(entry.state, BatchState::GoesOn | BatchState::Posts | BatchState::Voids);
@@ -58,7 +58,7 @@ fn throughput(entry: &BatchEntry) -> Option<(f64, f64)> {
     Some((rate, to_f64(entry.file.items.saturating_sub(entry.progress.position)) / rate))
 }
 
-/// What a file moves, with its currency; nothing where the caller is not shown it.
+/// Formats a file's total with its currency, or returns an empty string if it is hidden from the caller.
 fn sum(file: &BatchFile) -> String {
     let ledger = file.ledger.get();
     if ledger == 0 {
@@ -68,12 +68,12 @@ fn sum(file: &BatchFile) -> String {
     }
 }
 
-/// What was moved so far, with its currency.
+/// Formats the amount paid so far, with its currency.
 pub(super) fn moved(file: &BatchFile, progress: &BatchProgress) -> String {
     format!("{} {}", format_sum(file, progress.taken_sum), currency_code(file.ledger.get()))
 }
 
-/// Files, one object a line.
+/// Formats files as one JSON object per line.
 pub(super) fn json(entries: &[BatchEntry]) -> String {
     entries.iter().fold(String::new(), |mut out, file_entry| {
         writeln!(out, "{}", entry(file_entry)).expect("writing to a string cannot fail");
@@ -81,7 +81,7 @@ pub(super) fn json(entries: &[BatchEntry]) -> String {
     })
 }
 
-/// Files as a table; with this instant, where somebody else may carry them out meanwhile.
+/// Formats files as a table. `now` is set if another process may be executing them.
 pub(super) fn table(entries: &[BatchEntry], now: Option<Timestamp>) -> String {
     if entries.is_empty() {
         return translate!("no file was submitted yet\n");
@@ -137,7 +137,7 @@ fn state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
     }
 }
 
-/// Where a file stands after a run, as an object.
+/// Formats a file's state after a run as a JSON object.
 pub(super) fn run_json(
     current: &BatchEntry,
     outcome: Option<&RunResult>,
@@ -153,8 +153,7 @@ pub(super) fn run_json(
     format!("{object}\n")
 }
 
-/// Where a file stands after a run, in words.
-/// `books` are the arguments that name them.
+/// Formats a file's state after a run as text. `books` holds the arguments that identify the ledger.
 pub(super) fn run_text(current: &BatchEntry, outcome: Option<&RunResult>, seconds: f64, books: &str) -> String {
     let (file, progress) = (&current.file, &current.progress);
     let mut out = format!("{}: {}\n", file.message_id, state(current, None));

@@ -1,5 +1,5 @@
-//! `fen batch standing`: what customers asked to be paid again and again. Instructions come as the items of a payment
-//! file of any form; `fen day-end run` does each on its days, as an item of that day's file.
+//! `fen batch standing`: customers' recurring payments. Instructions are submitted as the items of a payment
+//! file in any format; `fen day-end run` executes each on its due days, as an item of that day's file.
 
 use super::erase::print_erased;
 use super::{BatchLocation, failure, file_failure, rules, show_progress};
@@ -118,7 +118,7 @@ fn period_name(period: Period) -> String {
     if period.every == 1 { name.to_owned() } else { format!("{} {name}s", period.every) }
 }
 
-/// The same for people.
+/// Formats a period for human-readable output.
 fn frequency_text(period: Period) -> String {
     match (period.unit, period.every) {
         (PeriodUnit::Day, 1) => sense("day (each)").to_owned(),
@@ -202,7 +202,7 @@ fn create(arguments: &Give, json: bool) -> Result<Exit, Failure> {
     Ok(if summary.rejected.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
-/// What the payer wrote that it is for.
+/// Returns the payer's remittance information or reference.
 fn purpose(instruction: &Instruction, texts: &mut RemittanceStore) -> String {
     let payer_texts = texts.for_instruction(&instruction.name).unwrap_or_default().texts;
     if payer_texts.remittance.is_empty() { payer_texts.reference } else { payer_texts.remittance.join(" ") }

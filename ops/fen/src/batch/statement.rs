@@ -1,6 +1,7 @@
-//! `fen batch statement`: an account's entries of some days, as `camt.053` or `camt.054`, wherever the books are kept.
+//! `fen batch statement`: an account's entries over a range of days, as `camt.053` or `camt.054`, from a
+//! local ledger or a cluster.
 //!
-//! What payers wrote is told from the files that lie here, or by the nodes of the cluster.
+//! Payer-supplied texts come from the locally stored files or from the cluster's nodes.
 
 use super::{failure, write_atomically};
 use crate::books::LedgerArguments;
@@ -14,7 +15,7 @@ use fen_terms::Day;
 use fen_workflows::files::{utc_now, now};
 use std::path::PathBuf;
 
-/// Entries that are read at once.
+/// Number of entries read per request.
 const PAGE_ENTRIES: u32 = 4_096;
 
 /// Write an account statement (camt.053) or a debit and credit notification (camt.054).
@@ -77,7 +78,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         limit: PAGE_ENTRIES,
     };
     let bank = arguments.books.open_with_files(arguments.files.clone())?;
-    // Before their first business date, books count days as the calendar does in Greenwich.
+    // Before its first business date, a ledger uses the UTC calendar date.
     let today = bank.files().business_date().map_err(failure)?.unwrap_or(now(&Rules::default()).0);
     if from > today {
         return Err(Failure::rejected(translate!(

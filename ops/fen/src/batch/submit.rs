@@ -1,7 +1,7 @@
-//! `fen batch submit`: takes a file, enters it in the registry and carries out what of it is due.
+//! `fen batch submit`: accepts a file, registers it and executes the items that are due.
 //!
-//! A file that asks for payments which an earlier one made is held: nothing of it is done until the same command comes with
-//! `--confirm-repeats`. A file that the registry knows goes on where it was, without being asked anything.
+//! A file that repeats payments of an earlier file is held: nothing is executed until the command is rerun
+//! with `--confirm-repeats`. A file that is already registered resumes without confirmation.
 
 use super::check_output::{skipped_text, moved_json, moved_text, repeats_text};
 use super::{
@@ -61,7 +61,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     };
     let registered = files.register(path, &processing_rules, by, on_repeats);
     bar.finish_and_clear();
-    // Where nothing is new, an amount may still be another than the one that was paid: that is told.
+    // Even if no item is new, an amount may differ from the one already paid, which must be reported.
     let registered = registered.map_err(|error| {
         let is_all_known = matches!(&error, FilesError::Store(FileStoreError::Rejected(error)) if error.reason == Reason::Duplicate);
         let check = is_all_known.then(|| files.check(path, &processing_rules, message_id.as_deref()).ok()).flatten();
@@ -72,7 +72,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Ok(registered) => registered,
         Err(error) => {
             if let Some(report) = &arguments.report {
-                // The bank's answer is for programs.
+                // The status report is machine-readable, so it is not translated.
                 let rejection = i18n::in_english(|| rejection(&error));
                 let rejection = match (&rejection, &error) {
                     (None, FilesError::Store(FileStoreError::Rejected(error))) => Some(error),
@@ -94,7 +94,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         print_stdout(&skipped_text(&registered.skipped))?;
     }
     let mut exit = execute_file(&bank, &registered.entry, json, registered.is_new.then(|| moved_json(moved)))?;
-    // What was left out as it was paid before is no refusal; an amount that was corrected asks for somebody.
+    // Items skipped as already paid do not count as rejections, but a changed amount needs attention.
     let only_skipped_repeats = || {
         registered.skipped.changed == 0
             && files.reload(&registered.entry).is_ok_and(|current| current.progress.refused == registered.skipped.count)
@@ -109,7 +109,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(exit)
 }
 
-/// Why a file is held that pays again what was paid.
+/// Returns the error for a file that is held because it repeats earlier payments.
 pub(super) fn held_for_repeats(repeats: &Duplicates) -> FileError {
     let remedy = if repeats.new_count == 0 {
         "nothing of it was done: to pay all of it once more, submit the file again with --confirm-repeats"
@@ -119,7 +119,8 @@ pub(super) fn held_for_repeats(repeats: &Duplicates) -> FileError {
     FileError::of(Reason::Duplicate, "", repeats_text(repeats)).help(remedy)
 }
 
-/// A file that is not entered is refused, also where earlier ones could not be compared.
+/// Returns the rejection for a file that was not registered, including when it could not be compared with
+/// earlier files.
 fn rejection(error: &FilesError) -> Option<FileError> {
     match error {
         FilesError::Repeats(repeats) => Some(held_for_repeats(repeats)),
@@ -137,7 +138,7 @@ fn rejection(error: &FilesError) -> Option<FileError> {
     }
 }
 
-/// The answer to a file that was refused: what it said of itself before it broke off.
+/// Writes the status report for a rejected file, using the header fields read before the error.
 fn report_rejection(
     report: &Path,
     path: &Path,

@@ -1,4 +1,5 @@
-//! `fen cluster archive`: what the log archive is good for, and what of it may go.
+//! `fen cluster archive`: shows which points in time the log archive can restore, and which of its files can
+//! be deleted.
 
 use super::backup::{KeyArguments, backup_error};
 use crate::exit::{Failure, print_stdout};

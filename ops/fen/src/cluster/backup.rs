@@ -1,4 +1,4 @@
-//! `fen cluster backup` and `restore`.
+//! `fen cluster backup` and `fen cluster restore`.
 
 use super::Config;
 use crate::exit::{Failure, print_stdout};
@@ -24,7 +24,7 @@ pub(super) struct KeyArguments {
 }
 
 impl KeyArguments {
-    /// The folder with the keys that were named.
+    /// Returns the backup directory with the specified encryption keys.
     pub(super) fn backup_dir(&self, path: &Path) -> Result<BackupDirectory, Failure> {
         let keys = match (&self.key, &self.key_command) {
             (Some(file), _) => Some(Keys::from_file(file)),
@@ -93,7 +93,7 @@ pub(super) struct Restore {
     keys: KeyArguments,
 }
 
-/// The moment that was asked for, and where the logs are.
+/// Returns the requested point in time and the location of the log archive.
 fn restore_target(until: &str, archive: Option<&Path>, configs: &[Config]) -> Result<RestorePoint, Failure> {
     let nanoseconds = RestorePoint::parse_time(until).map_err(|reason| Failure::usage(format!("--until: {reason}")))?;
     let configured = configs.iter().find_map(|config| config.archive.as_ref());
@@ -115,7 +115,8 @@ pub(super) fn backup_error(error: BackupError) -> Failure {
     }
 }
 
-/// Tells every node of a backup, so that alerts know its age. It counts without that: a node that is down hears of the next one.
+/// Notifies every node of a backup, so that alerts can track its age. The backup is valid regardless: a node
+/// that is down learns of the next one.
 async fn notify_nodes(reach: &ClusterArgs, is_checked: bool) -> Result<(), Failure> {
     let at_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since_epoch| since_epoch.as_millis());
     let at_ms = u64::try_from(at_ms).unwrap_or(u64::MAX);
@@ -140,7 +141,7 @@ pub(super) fn back_up(options: &Backup, json: bool) -> Result<(), Failure> {
         backup::take_checked(&client, backup_dir, options.check, &on_progress).await.map_err(backup_error)
     })?;
     bar.finish_and_clear();
-    // Damaged files of earlier ones are named below; this one is right all the same.
+    // Corrupt files of earlier backups are reported below and do not affect this backup.
     let is_verified = result.is_checked && result.errors.is_empty();
     let notified = block_on(notify_nodes(&options.reach, is_verified));
     if let Err(error) = notified {

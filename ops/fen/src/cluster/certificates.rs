@@ -1,4 +1,4 @@
-//! `fen cluster issue` and `revoke`: certificates of nodes and clients, from the folder of the cluster's authority.
+//! `fen cluster issue` and `revoke`: manage node and client certificates using the cluster's CA directory.
 
 use crate::access::{send_request, unexpected_reply};
 use crate::exit::{Failure, print_stdout};
@@ -129,7 +129,8 @@ pub(super) fn revoke(options: &Revoke, json: bool) -> Result<(), Failure> {
     })
 }
 
-/// The lists that a cluster goes by: the authority's folder may have missed some. One of an earlier release does not tell them.
+/// Fetches the revocation lists that the cluster uses, since the CA directory may be missing some entries.
+/// Earlier releases do not report them.
 fn fetch_cluster_crls(options: &Revoke) -> Result<String, Failure> {
     let connection = ClusterArgs::new(options.endpoint.clone(), options.certificates.clone());
     match block_on(async { send_request(&connection.client()?, &Request::Revoked).await }) {
@@ -140,7 +141,8 @@ fn fetch_cluster_crls(options: &Revoke) -> Result<String, Failure> {
     }
 }
 
-/// Every node hears of it by the directory. Says which refuse it by now.
+/// Distributes revocation lists to all nodes through the cluster directory, and returns a message listing the
+/// nodes that enforce them so far.
 fn publish_crls(options: &Revoke, crls: &[PathBuf]) -> Result<String, Failure> {
     let read = |crl: &PathBuf| {
         std::fs::read_to_string(crl)

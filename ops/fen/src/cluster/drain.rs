@@ -1,4 +1,4 @@
-//! `fen cluster drain`: other nodes lead what a node leads.
+//! `fen cluster drain`: transfers all of a node's leaderships to other nodes.
 
 use crate::exit::{Failure, print_stdout};
 use crate::connect::{ClusterArgs, failure, block_on};
@@ -11,7 +11,7 @@ pub(super) fn drain(connection: &ClusterArgs, node: u64, json: bool) -> Result<(
         let status = client.status().await.map_err(failure)?;
         let entry = status.nodes.iter().find(|entry| entry.id == node);
         let entry = entry.ok_or_else(|| Failure::rejected(format!("node {node}: there is no such node")))?;
-        // What it leads, it knows best; one that is down leads nothing.
+        // The node itself knows best which groups it leads. A node that is down leads none.
         let target = connection.probe_client(&entry.client_address).map_err(failure)?;
         let target = target.status().await.map_err(|error| {
             Failure::unreachable(format!("node {node} does not answer, and leads nothing then: {error}"))

@@ -1,4 +1,4 @@
-//! Asks for a change of members and watches it being carried out.
+//! Requests a membership change and monitors its progress.
 
 use crate::exit::{Failure, print_stdout};
 use crate::connect::{ClusterArgs, failure, block_on};
@@ -7,10 +7,10 @@ use serde_json::json;
 use std::io::IsTerminal as _;
 use std::time::Duration;
 
-/// Between two looks.
+/// The interval between two progress checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Asks for a change, tells what is under way as it changes, and returns when nothing is left.
+/// Requests a change, prints the remaining steps whenever they change, and returns when none are left.
 pub(super) fn apply_change(
     connection: &ClusterArgs,
     detach: bool,

@@ -1,4 +1,5 @@
-//! `fen cluster prepare`: the configurations and certificates of a new cluster, a folder for each machine.
+//! `fen cluster prepare`: generates the configurations and certificates of a new cluster, one directory per
+//! machine.
 
 use crate::exit::{Failure, print_stdout};
 use crate::errors::ca_failure;
@@ -9,9 +10,9 @@ use serde_json::json;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 
-/// What every node begins with; packages have it as an example.
+/// The configuration template for every node. Packages ship it as an example.
 const TEMPLATE: &str = include_str!("../../../deploy/node.toml");
-/// What stands there for the machine's address, and for the cluster's id.
+/// The template's placeholders for the machine's address and the cluster id.
 const ADDRESS_PLACEHOLDER: &str = "10.0.0.1";
 const CLUSTER_ID_PLACEHOLDER: &str = "00000000000000000000000000000000";
 
@@ -73,13 +74,14 @@ pub(super) fn prepare(options: &Prepare, json: bool) -> Result<(), Failure> {
     })
 }
 
-/// An IP address, or a name that may stand before a port.
+/// Returns whether the text is an IP address or a host name without a port.
 fn is_host(text: &str) -> bool {
     let is_allowed = |character: char| character.is_ascii_alphanumeric() || character == '-' || character == '.';
     text.parse::<IpAddr>().is_ok() || !text.is_empty() && text.chars().all(is_allowed)
 }
 
-/// The packaged example with this machine's id and address. A machine with a name listens on all its addresses.
+/// Fills in the packaged example with a node's id and address. A machine specified by host name listens on
+/// all its addresses.
 fn render_config(cluster: &str, node: u64, host: &str) -> String {
     let text = TEMPLATE.replace(CLUSTER_ID_PLACEHOLDER, cluster).replace("node = 1\n", &format!("node = {node}\n"));
     let text = text.replace("node-1.", &format!("node-{node}."));

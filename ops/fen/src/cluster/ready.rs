@@ -1,5 +1,5 @@
-//! `fen cluster ready`: asks the node on this machine whether it serves, for probes of containers and for scripts. It needs no certificate:
-//! the node answers at its `watch_address`.
+//! `fen cluster ready`: checks whether the node on this machine is serving, for container probes and scripts.
+//! It needs no certificate, because it uses the node's `watch_address`.
 
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
@@ -10,9 +10,9 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// How long the node may take to answer. Probes of containers wait as long.
+/// Timeout for the node's response, the same as that of container probes.
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// More than any answer has.
+/// An upper bound on the size of any response.
 const RESPONSE_BYTES_MAX: u64 = 64 << 10;
 
 /// Ask the node on this machine whether it serves customers.
@@ -49,11 +49,11 @@ pub(super) fn run(arguments: &Ready, json: bool) -> Result<Exit, Failure> {
     Ok(if is_ready { Exit::Done } else { Exit::Rejected })
 }
 
-/// Whether a page answers with success, and its text.
+/// Fetches a path and returns whether the status was 200, and the response body.
 fn get(address: SocketAddr, path: &str) -> std::io::Result<(bool, String)> {
     let mut stream = TcpStream::connect_timeout(&address, TIMEOUT)?;
     stream.set_read_timeout(Some(TIMEOUT))?;
-    // HTTP 1.0: the answer ends with the connection, and comes in one piece.
+    // With HTTP 1.0 the response is not chunked and ends when the connection closes.
     write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n")?;
     let mut response = String::new();
     stream.take(RESPONSE_BYTES_MAX).read_to_string(&mut response)?;

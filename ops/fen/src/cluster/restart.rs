@@ -1,5 +1,5 @@
-//! `fen cluster restart`: one node after the other, so that payments go on: after a new release was installed, or for settings that
-//! are read at a start.
+//! `fen cluster restart`: a rolling restart that keeps payments running, used after installing a new release
+//! or changing settings that are read at startup.
 
 use super::status;
 use crate::exit::{Failure, print_stdout};
@@ -9,13 +9,13 @@ use fen_api::wire;
 use serde_json::json;
 use std::time::{Duration, Instant};
 
-/// So long a node may take to be back, and to have what it lacks.
+/// Time limit for a node to come back and catch up.
 const TIMEOUT: Duration = Duration::from_mins(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// A member that lacks no more than this has caught up.
+/// A replica that lags by at most this many entries counts as caught up.
 const CAUGHT_UP_LAG_MAX: u64 = 1_000;
 
-/// Why no node may be stopped now; nothing where one may.
+/// Returns the reason why no node may be stopped now, or `None` if it is safe.
 fn restart_blocker(overview: &ClusterStatus) -> Option<String> {
     if let Some((node, error)) = overview.silent.first() {
         return Some(format!("node {node} does not answer: {error}"));
@@ -34,7 +34,7 @@ fn restart_blocker(overview: &ClusterStatus) -> Option<String> {
     Some(format!("{}: node {} {state}", fen_api::problems::name(group.group), lag.node))
 }
 
-/// Waits until nothing is in the way.
+/// Waits until nothing blocks a restart.
 async fn wait_until_healthy(connection: &ClusterArgs, timeout: Duration) -> Result<ClusterStatus, Failure> {
     let started = Instant::now();
     loop {
@@ -53,7 +53,7 @@ async fn wait_until_healthy(connection: &ClusterArgs, timeout: Duration) -> Resu
     }
 }
 
-/// Which start of a node this is.
+/// Returns the id of a node's current start.
 fn start_id(overview: &ClusterStatus, node: u64) -> u64 {
     overview.releases.iter().find(|info| info.node == node).map_or(0, |info| info.start)
 }
@@ -79,7 +79,7 @@ async fn restart_one(connection: &ClusterArgs, node: &wire::Node, before: &Clust
     }
 }
 
-/// Restarts all nodes, or one.
+/// Restarts all nodes, or only the given one.
 pub(super) fn restart(connection: &ClusterArgs, only: Option<u64>, json: bool) -> Result<(), Failure> {
     block_on(async {
         let mut overview = wait_until_healthy(connection, Duration::ZERO).await?;

@@ -1,4 +1,5 @@
-//! `fen cluster follow`, `promote` and `fence`: a second site begins, takes over, and the first one is shut out.
+//! `fen cluster follow`, `promote` and `fence`: create a standby site, fail over to it, and fence the former
+//! primary site.
 
 pub(super) mod fence;
 mod lost;
@@ -20,7 +21,7 @@ use std::time::{Duration, Instant};
 
 /// How long a problem must last before a command gives up.
 const DEBOUNCE: Duration = Duration::from_secs(5);
-/// Between two looks.
+/// The interval between two status checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Begin a standby site, which follows another cluster's log archive. Start its nodes afterwards.
@@ -48,7 +49,7 @@ pub(super) struct Follow {
     keys: KeyArguments,
 }
 
-/// What `fen cluster follow` reads.
+/// The configuration file of `fen cluster follow`.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 struct StandbySite {
@@ -102,7 +103,7 @@ pub(super) fn follow(options: &Follow, json: bool) -> Result<(), Failure> {
     })
 }
 
-/// What may not be done by mistake is typed; a script says it in the command.
+/// Requires a dangerous action to be confirmed by typing a name. Scripts pass the name as an argument.
 fn confirm_by_typing(given: Option<&str>, expected: &str, prompt: &str) -> Result<(), Failure> {
     let given = match given {
         Some(given) => given.to_owned(),

@@ -1,7 +1,7 @@
-//! How the cluster stands, for people and for machines: what is wrong first.
+//! Cluster status for humans and machines, with problems listed first.
 //!
-//! Every node is asked, and each group is told as its leader sees it. Nodes that do not answer are named; the rest is told all
-//! the same.
+//! Every node is queried, and each group is reported as its leader sees it. Unresponsive nodes are listed,
+//! and the rest is still reported.
 
 use crate::exit::Failure;
 use crate::print::{count, plural};
@@ -14,10 +14,11 @@ use serde_json::json;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// Longer than a node tells again what it has found.
+/// Slightly longer than a node caches its health check.
 const RECHECK_DELAY: Duration = Duration::from_millis(1_200);
 
-/// A node may only just have lost a leader: where it found something that does not commit, it counts what it finds a moment later.
+/// Rechecks, after a short delay, the nodes that reported a group that cannot commit, because the group may
+/// have lost its leader only just now.
 async fn recheck_health(connection: &ClusterArgs, nodes: &[wire::Node], healths: &mut [wire::HealthReply]) {
     let is_healthy = |health: &wire::HealthReply| health.groups.iter().all(|group| group.fault.is_empty());
     if healths.iter().all(is_healthy) {
@@ -32,7 +33,8 @@ async fn recheck_health(connection: &ClusterArgs, nodes: &[wire::Node], healths:
     let _results = join_all(rechecks).await;
 }
 
-/// That a node does not say how it is, is trouble as well. One of an earlier release does not know the question.
+/// Treats a failed health request as a problem, unless the node runs an earlier release that does not support
+/// the request.
 fn health_of(node: u64, result: Result<wire::HealthReply, ClientError>) -> Option<wire::HealthReply> {
     match result {
         Ok(health) => Some(health),
@@ -45,12 +47,13 @@ fn health_of(node: u64, result: Result<wire::HealthReply, ClientError>) -> Optio
     }
 }
 
-/// Asks one node, and then all others that it names.
+/// Queries one node, and then all other nodes that it lists.
 pub(super) async fn fetch(connection: &ClusterArgs) -> Result<ClusterStatus, Failure> {
     let mut client = connection.client()?;
     let mut reply = client.status().await.map_err(failure)?;
     if reply.nodes.is_empty() {
-        // One that has lost its disk knows no others. They know the cluster, and may refuse it.
+        // A node that has lost its disk knows no peers. The other endpoints know the cluster and may be
+        // rejecting this node.
         let others =
             join_all(connection.client_per_node().map(|other| async move { Some((other.status().await.ok()?, other)) }));
         let informed = others.await.into_iter().flatten().find(|(response, _)| !response.nodes.is_empty());
@@ -71,7 +74,8 @@ pub(super) async fn fetch(connection: &ClusterArgs) -> Result<ClusterStatus, Fai
     let response: Vec<(u64, Result<NodeStatusResponse, String>)> = join_all(requests).await;
     let mut overview = ClusterStatus::of(reply, response);
     recheck_health(connection, &overview.reply.nodes, &mut overview.healths).await;
-    // Before the founding, and while the directory cannot commit, there is no plan to be had: who asks has no time to wait for one.
+    // No plan is available before bootstrap or while the cluster directory cannot commit, so do not make the
+    // user wait for one.
     let is_bootstrapped = overview.reply.groups.iter().any(|group| group.group > 0);
     let directory = overview.groups.iter().find(|group| group.group == 0);
     if is_bootstrapped && directory.is_none_or(|directory| overview.commits(directory)) {
@@ -81,7 +85,7 @@ pub(super) async fn fetch(connection: &ClusterArgs) -> Result<ClusterStatus, Fai
     Ok(overview)
 }
 
-/// What somebody who was woken wants to know first.
+/// Summarises whether payments work, which is what an on-call engineer needs first.
 fn payment_summary(overview: &ClusterStatus) -> String {
     if overview.reply.nodes.is_empty() {
         return "it takes no part".to_owned();
@@ -106,7 +110,7 @@ fn payment_summary(overview: &ClusterStatus) -> String {
     }
 }
 
-/// For people.
+/// Formats the status as human-readable text.
 pub(super) fn text(overview: &ClusterStatus) -> String {
     let mut text = format!("cluster {}, seen from node {}", overview.reply.cluster_id, overview.reply.node);
     let problems = overview.troubles();
@@ -157,7 +161,7 @@ pub(super) fn text(overview: &ClusterStatus) -> String {
         "watched" => line(format_args!(
             "  access is watched: what is not granted is logged, and done; fen access close puts grants in force"
         )),
-        // Closed, as it should be; or a release that does not tell.
+        // Either closed, as it should be, or a release that does not report the mode.
         _other => {}
     }
     for node in &overview.reply.nodes {
@@ -187,7 +191,7 @@ pub(super) fn text(overview: &ClusterStatus) -> String {
     text
 }
 
-/// For machines.
+/// Formats the status as JSON.
 pub(super) fn json(overview: &ClusterStatus) -> String {
     let nodes = overview.reply.nodes.iter().map(|node| {
         let info = overview.releases.iter().find(|info| info.node == node.id);

@@ -1,4 +1,5 @@
-//! `fen customer find`, `import`, `erase`, `backup`, `restore`: the customer file, which has the names that the books have not.
+//! `fen customer find`, `import`, `erase`, `backup`, `restore`: the customer file, which stores the names
+//! that the ledger does not.
 
 use crate::books::{LedgerArguments, LedgerLocation, cluster};
 use crate::confirm;
@@ -17,16 +18,16 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// Where it lies in a data directory.
+/// The customer file's subdirectory within a data directory.
 const DIR_NAME: &str = "customers";
 
-/// Customers that are entered at once.
+/// Number of customers imported per batch.
 const IMPORT_BATCH_SIZE: usize = 500;
 
-/// Rows that are named one by one when they are refused.
+/// Maximum number of rejected rows that are reported individually.
 const REPORTED_ROWS_MAX: usize = 20;
 
-/// The customer file beside books that are open: nobody else has it then.
+/// Opens the customer file of a ledger. The ledger must be open, which guarantees exclusive access.
 pub(super) fn open_customer_file(books: &LedgerArguments) -> Result<Arc<dyn CustomerFile>, Failure> {
     Ok(match books.location() {
         LedgerLocation::Directory(directory) => Arc::new(CustomerStore::new(directory.join(DIR_NAME), 0)),
@@ -42,7 +43,7 @@ fn customers(count: u64) -> String {
     }
 }
 
-/// Says which nodes have yet to hear of a change.
+/// Reports the nodes that have not yet received a change.
 pub(super) fn report_lagging_nodes(lagging_nodes: &[String]) {
     if !lagging_nodes.is_empty() {
         eprintln!(
@@ -70,7 +71,7 @@ pub(super) struct Find {
     books: LedgerArguments,
 }
 
-/// See [`Find`].
+/// Runs the [`Find`] command.
 pub(super) fn find(options: &Find, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open()?;
     let found = open_customer_file(&options.books)?.find(&options.text.join(" "), options.limit)?;
@@ -116,7 +117,7 @@ fn encoding(name: &str) -> Result<TextEncoding, String> {
     TextEncoding::from_label(name).ok_or_else(|| translate!("'{}' is no encoding such as gb18030", name))
 }
 
-/// See [`Import`].
+/// Runs the [`Import`] command.
 pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open_or_create()?;
     let file = open_customer_file(&options.books)?;
@@ -191,7 +192,7 @@ pub(super) struct Erase {
     books: LedgerArguments,
 }
 
-/// See [`Erase`].
+/// Runs the [`Erase`] command.
 pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
     let (connection, number) = (options.books.open()?, customer::of(options.customer));
     match customer::unsettled(connection.as_ref(), &customer::accounts(connection.as_ref(), number)?)? {
@@ -217,7 +218,7 @@ pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// What keeps a customer from being let go, in words.
+/// Returns the error that describes why a customer cannot be closed or erased.
 pub(super) fn unsettled(item: &Unsettled) -> Failure {
     Failure::rejected(match item {
         Unsettled::Account(account) => translate!("account {} is not settled", print::id(account.get())),
@@ -263,7 +264,7 @@ pub(super) struct Backup {
     books: LedgerArguments,
 }
 
-/// See [`Backup`].
+/// Runs the [`Backup`] command.
 pub(super) fn backup(options: &Backup, json: bool) -> Result<Exit, Failure> {
     let _books = options.books.open()?;
     let summary = back_up(open_customer_file(&options.books)?.as_ref(), &options.folders.open()?, options.key_days)?;
@@ -296,7 +297,7 @@ pub(super) struct Restore {
     data: PathBuf,
 }
 
-/// See [`Restore`].
+/// Runs the [`Restore`] command.
 pub(super) fn restore(options: &Restore, json: bool) -> Result<Exit, Failure> {
     let restored = put_back(&options.folders.open()?, &CustomerStore::new(options.data.join(DIR_NAME), 0))?;
     print_stdout(&if json {
@@ -334,7 +335,7 @@ pub(super) struct DetailOptions {
 }
 
 impl DetailOptions {
-    /// What is stated; `None` where nothing is.
+    /// Returns the specified details, or `None` if there are none.
     pub(super) fn specified(&self) -> Option<CustomerDetails> {
         let texts = [
             &self.name,

@@ -1,4 +1,4 @@
-//! Whether approved loans can be paid out under a product, before the first case is decided.
+//! Checks, before the first case is decided, that approved loans can be disbursed under a product.
 
 use crate::exit::Failure;
 use crate::order::execute;
@@ -7,7 +7,7 @@ use fen_connection::Connection;
 use fen_credit::Decider;
 use serde_json::json;
 
-/// Refuses a product that is not there or of another currency, and books in which no day has begun.
+/// Rejects a product that does not exist or has a different currency, and a ledger without a business date.
 pub(super) fn check(books: &dyn Connection, product: u128, decider: &Decider) -> Result<(), Failure> {
     let command = json!({"op": "lookup_products", "ids": [product.to_string()]});
     let found = execute(books, &command)?.result;

@@ -1,4 +1,5 @@
-//! The op `decide` of `fen exec`: a decision like those of `fen decide`, recorded in the session's books.
+//! The `decide` op of `fen exec`: makes a decision as `fen decide` does and records it in the session's
+//! ledger.
 
 use super::{LineDecider, now};
 use crate::exit::Failure;
@@ -9,21 +10,21 @@ use fen_workflows::credit::case::{ParseContext, Field, LineErrors, from_fields};
 use std::collections::BTreeMap;
 
 const OP: &str = "decide";
-/// What a line has beside a case.
+/// The fields of a line that are not part of the case.
 const NON_CASE_FIELDS: [&str; 3] = ["op", "policy", "disburse"];
 
-/// Whether a line asks for a decision.
+/// Returns whether a line requests a decision.
 pub(crate) fn is_decision(fields: &[Field]) -> bool {
     fields.iter().any(|(name, value)| name == "op" && matches!(value, Json::Text(op) if op == OP))
 }
 
-/// A policy that was named before, with the order in which features came last.
+/// A previously loaded policy, with the feature order of its last case.
 struct LoadedPolicy<'b> {
     line_decider: LineDecider<'b>,
     feature_order: Vec<usize>,
 }
 
-/// The policies of a session, each read when it is first named.
+/// The policies of a session, each loaded on first use.
 #[derive(Default)]
 pub(crate) struct PolicyCache<'b> {
     loaded: BTreeMap<(String, Option<u128>), LoadedPolicy<'b>>,
@@ -31,7 +32,7 @@ pub(crate) struct PolicyCache<'b> {
 }
 
 impl<'b> PolicyCache<'b> {
-    /// Decides a case, records it, and pays out where that is asked for.
+    /// Decides and records a case, and disburses the loan if requested.
     pub(crate) fn decide_line(
         &mut self,
         books: &'b dyn Connection,
@@ -62,7 +63,7 @@ impl<'b> PolicyCache<'b> {
         })
     }
 
-    /// Reads a policy that is named for the first time, and says where it is kept.
+    /// Loads a policy on first use and returns its cache key.
     fn open(
         &mut self,
         books: &'b dyn Connection,
@@ -81,7 +82,7 @@ impl<'b> PolicyCache<'b> {
     }
 }
 
-/// The policy that a line names, and the product under which it pays out.
+/// Returns the policy that a line specifies and the product under which to disburse.
 fn parse_policy_key(fields: &[Field]) -> Result<(String, Option<u128>), FieldError> {
     let line = Path::Root;
     let find = |name: &str| fields.iter().find(|(field, _)| field == name).map(|(_, value)| value);

@@ -1,4 +1,4 @@
-//! A decision as it is told, to machines and to people.
+//! Formats a decision as JSON or as human-readable text.
 
 use crate::model::ReasonJson;
 use crate::print;
@@ -106,7 +106,7 @@ fn reasons<'a>(decision: &'a Decision) -> Vec<ReasonJson<'a>> {
     views.collect()
 }
 
-/// The decision in words, with its strongest reasons below.
+/// Formats a decision as text, followed by its strongest reasons.
 pub(super) fn format_decision(
     decision: &Decision,
     case: &Case,
@@ -154,7 +154,7 @@ pub(super) fn format_decision(
     )
 }
 
-/// Why the books do not have a decision, and what to do.
+/// Explains why the ledger did not record a decision, and what to do.
 fn explain_rejection(status: AgreementStatus) -> String {
     let help = match status.name() {
         "exists_with_different_decision" => {

@@ -1,4 +1,4 @@
-//! One day of a small bank: what posts, what is reserved, what is refused and why.
+//! One day at a small bank: postings, reservations, and rejections with their reasons.
 
 use super::heading;
 use crate::exit::Failure;
@@ -10,9 +10,9 @@ use fen_book::{
 };
 use fen_ledger::Ledger;
 
-/// The ledger of the story: yuan.
+/// The scenario's ledger code: yuan.
 pub(super) const CNY: u32 = 156;
-/// The bank's own cash. Ids whose upper half is all ones are the bank's own.
+/// The bank's cash account. Ids whose upper half is all ones belong to the bank.
 pub(super) const CASH: AccountId = AccountId::new(u128::MAX << 64 | 1);
 const ANNA: AccountId = AccountId::new(1 << 64 | 1);
 const BAKER: AccountId = AccountId::new(2 << 64 | 1);
@@ -25,10 +25,10 @@ const ACCOUNTS: [(&str, AccountId, AccountFlags); 4] = [
     ("Landlord", LANDLORD, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS),
 ];
 
-/// A week, after which a card's reservation lapses.
+/// One week, after which a card reservation expires.
 const WEEK: TimeoutSeconds = TimeoutSeconds::new(7 * 86_400);
 
-/// Lives through the day; gives its words.
+/// Runs the day and returns its text.
 pub(super) fn run(ledger: &Ledger) -> Result<String, Failure> {
     let mut day = BankDay { ledger, out: String::new() };
     day.open_accounts()?;
@@ -44,12 +44,12 @@ struct BankDay<'a> {
     out: String,
 }
 
-/// An account as everybody in the story has it.
+/// Builds an account with the scenario's ledger and code.
 pub(super) fn account(id: AccountId, flags: AccountFlags) -> Account {
     Account { id, ledger: LedgerCode::new(CNY), code: Code::new(1), flags, ..Account::default() }
 }
 
-/// A payment of so many fen.
+/// Builds a payment of the given amount in fen.
 pub(super) fn payment(id: u128, from: AccountId, to: AccountId, fen: u128) -> Transfer {
     Transfer {
         id: TransferId::new(id),
@@ -67,7 +67,7 @@ impl BankDay<'_> {
         self.out.push_str(text);
     }
 
-    /// Posts, and holds the ledger to what the story says about it.
+    /// Posts transfers and checks that the ledger returns the statuses that the text describes.
     fn post(&mut self, transfers: &[Transfer], expected: &[CreateTransferStatus]) -> Result<(), Failure> {
         let outcomes = self.ledger.create_transfers(transfers).map_err(|error| ledger_stopped(&error))?;
         let statuses: Vec<_> = outcomes.iter().map(|outcome| outcome.status).collect();
@@ -172,7 +172,7 @@ impl BankDay<'_> {
     }
 }
 
-/// The story's amounts are small.
+/// Converts an amount to a signed integer. The scenario's amounts are small.
 fn signed(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap_or(i128::MAX)
 }

@@ -1,5 +1,5 @@
-//! Three nodes on this machine: the leader is killed in mid-load, loans are paid out and repaid, days are closed, and
-//! every member adds the books up again.
+//! The cluster demo: three local nodes. The leader is killed under load, loans are disbursed and repaid, days
+//! are closed, and every replica verifies the ledger.
 
 use super::heading;
 use super::bank_day::{account, payment};
@@ -20,16 +20,16 @@ const BANK: AccountId = AccountId::new(u128::MAX << 64 | 1);
 const PAYEE: AccountId = AccountId::new(9 << 64 | 1);
 const PAYERS: u128 = 4;
 const BATCH: u128 = 100;
-/// Answered before the leader is killed, and again after it.
+/// Number of batches acknowledged before the leader is killed, and again afterwards.
 const BATCHES_PER_PHASE: u64 = if cfg!(debug_assertions) { 20 } else { 100 };
 const LOANS: u128 = 200;
-/// A year's microloan in twelve months, collected from the borrower's account.
+/// A one-year microloan with twelve monthly instalments, collected from the borrower's account.
 const PRODUCT: &str = r#"{"op":"put_product","id":"1","ledger":156,"annual_rate":"12","periods":12,
     "period":{"unit":"month","every":1},"amortisation":"equal_instalment","auto_debit":true,
     "provisioning":{"normal":"1","special_mention":"2","substandard":"25","doubtful":"50","loss":"100"}}"#;
 const DAYS: [&str; 3] = ["2026-04-02", "2026-05-02", "2026-06-02"];
 
-/// What happened.
+/// The results of the cluster demo.
 pub(super) struct ClusterDemo {
     pub(super) acknowledged: u64,
     pub(super) lost: u64,
@@ -49,8 +49,8 @@ struct Portfolio {
     paid: u128,
 }
 
-/// Founds the town in a folder and lives through its days; its nodes run until the cluster is dropped. Where it is kept, they
-/// serve the console to browsers, too.
+/// Bootstraps the demo cluster in a directory and runs the scenario. The nodes run until the cluster is
+/// dropped. If the cluster is to be kept, they also serve the console.
 pub(super) fn run(directory: &Path, is_kept: bool) -> Result<(ClusterDemo, LocalCluster), Failure> {
     let fault = |error: &dyn std::fmt::Display| Failure::unreachable(format!("three nodes: {error}"));
     let port = Layout::free_port(3).map_err(|error| fault(&error))?;
@@ -62,7 +62,7 @@ pub(super) fn run(directory: &Path, is_kept: bool) -> Result<(ClusterDemo, Local
         open_consoles(&files, port).map_err(|error| fault(&error))?;
     }
     let program = std::env::current_exe().map_err(|error| fault(&error))?;
-    // A node's log is for operators; here it would stand between the lines of the tour.
+    // Node logs are for operators and would interleave with the tour's output.
     let mut cluster = LocalCluster::start_quietly(&program, &files).map_err(|error| fault(&error))?;
     let demo: Result<ClusterDemo, Failure> = runtime()?.block_on(async {
         cluster.bootstrap(1).await.map_err(|error| fault(&error))?;
@@ -95,7 +95,7 @@ pub(super) fn run(directory: &Path, is_kept: bool) -> Result<(ClusterDemo, Local
     Ok((demo?, cluster))
 }
 
-/// Payers pay; the leader is killed among them; they go on. The ids that were answered, and the longest silence.
+/// Kills the leader while clients keep paying. Returns the acknowledged ids and the failover gap.
 async fn kill_the_leader(
     cluster: &mut LocalCluster,
     client: &Client,
@@ -131,7 +131,7 @@ async fn kill_the_leader(
     Ok((acknowledged, gap_ms))
 }
 
-/// Pays one fen a transfer, batch after batch, until it is told to stop.
+/// Sends batches of one-fen transfers until `stop` is set.
 async fn send_payments(
     client: Client,
     first: u128,
@@ -154,7 +154,8 @@ async fn send_payments(
     Ok(acknowledged)
 }
 
-/// How many acknowledged payments are not there, and how many the payee has more than once.
+/// Returns the number of acknowledged payments that are missing, and the number credited to the payee more
+/// than once.
 async fn count_lost_and_duplicated(client: &Client, acknowledged: &[TransferId]) -> Result<(u64, u64), Failure> {
     let mut lost = 0;
     for chunk in acknowledged.chunks(4_000) {
@@ -176,7 +177,7 @@ async fn execute(client: &Client, command: &Value) -> Result<Vec<Value>, Failure
     let reply: Value = serde_json::from_str(&reply)
         .map_err(|error| Failure::unreachable(format!("the cluster's answer is not JSON: {error}")))?;
     let results = reply["results"].as_array().cloned().unwrap_or_default();
-    // The client asks again where an answer is late; what was done by then answers so.
+    // The client retries after a timeout, so work that was already done returns a duplicate status.
     let is_done = |status: &&str| ["created", "exists", "day_already_closed"].contains(status);
     let rejected =
         results.iter().filter_map(|result| result["status"].as_str()).find(|status| !is_done(status));
@@ -188,7 +189,8 @@ async fn execute(client: &Client, command: &Value) -> Result<Vec<Value>, Failure
     }
 }
 
-/// Two hundred microloans, paid out in one batch, collected at three day-ends; every tenth borrower has spent it all.
+/// Disburses 200 microloans in one batch and collects them at three day-ends. Every tenth borrower has spent
+/// the whole loan.
 async fn lend(client: &Client) -> Result<Portfolio, Failure> {
     let product: Value = serde_json::from_str(PRODUCT)
         .map_err(|error| Failure::rejected(format!("the tour's product is not JSON: {error}")))?;

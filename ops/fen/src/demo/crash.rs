@@ -1,5 +1,5 @@
-//! A process that posts is killed in mid-load, as by a power cut for it; the books are opened again and every
-//! answer that it had given is held against them.
+//! Kills a process under load, as a power cut would, then reopens the ledger and checks every acknowledged
+//! transfer against it.
 
 use super::bank_day::{CASH, CNY, account};
 use super::{heading, path_text};
@@ -15,30 +15,30 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Instant;
 
-/// Who is paid while the lights go out.
+/// The payee of the transfers that run during the crash.
 const PAYEE: AccountId = AccountId::new(4 << 64 | 1);
-/// Ids of the load; the story's are below.
+/// First transfer id of this load. The earlier sections use lower ids.
 const FIRST_ID: u128 = 1_000_000;
 const BATCH: u128 = 1_000;
-/// Answered batches before the kill; one more is under way when it comes.
+/// Number of batches acknowledged before the kill. One more is in flight at that time.
 const ACKNOWLEDGED_BATCHES: u128 = 20;
 
-/// What was left of the load.
+/// The outcome of the crash.
 pub(super) struct CrashReport {
-    /// Transfers whose outcome the process had told.
+    /// Transfers that the process acknowledged.
     pub(super) acknowledged: u64,
-    /// Acknowledged transfers that the books do not have.
+    /// Acknowledged transfers that are missing from the ledger.
     pub(super) lost: u64,
-    /// Transfers that the payee's balance has more than once.
+    /// Transfers counted more than once in the payee's balance.
     pub(super) doubled: u64,
-    /// Transfers sent without an answer, and how many of them were durable.
+    /// The number of transfers sent without a response, and how many of them were durable.
     unacknowledged: (u64, u64),
-    /// Opening the books again.
+    /// The time taken to reopen the ledger.
     pub(super) reopened_ms: f64,
     replayed: u64,
 }
 
-/// Starts `fen exec` on the books, loads it, kills it, and looks.
+/// Starts `fen exec` on the ledger, puts it under load, kills it, and checks the result.
 pub(super) fn crash_and_recover(ledger_dir: &Path) -> Result<CrashReport, Failure> {
     {
         let ledger = open(ledger_dir)?;
@@ -69,7 +69,8 @@ fn start(ledger_dir: &Path) -> Result<Child, Failure> {
         .map_err(spawn_error)
 }
 
-/// Sends batches and counts the answers; the last batch is sent and not waited for.
+/// Sends batches and counts the acknowledged transfers. The last batch is sent without waiting for its
+/// response.
 fn send_load(child: &mut Child) -> Result<u64, Failure> {
     let exited_early = || Failure::rejected("the process ended before it was killed");
     let mut input = child.stdin.take().ok_or_else(exited_early)?;
@@ -107,7 +108,8 @@ fn command(batch: u128) -> String {
     text + "]}\n"
 }
 
-/// Every transfer moved one fen, so the payee's balance counts them.
+/// Counts lost and duplicated transfers. Each transfer moves one fen, so the payee's balance equals their
+/// number.
 fn verify(ledger: &Ledger, acknowledged: u64, reopened_ms: f64) -> Result<CrashReport, Failure> {
     let mut found_counts: BTreeMap<bool, u64> = BTreeMap::new();
     let mut unacknowledged_found = 0;

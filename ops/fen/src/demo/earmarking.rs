@@ -1,4 +1,5 @@
-//! Money with a purpose, a claim that travels, and a loan that a model decides: the same commands as `fen exec` and `fen decide` take.
+//! Demonstrates earmarked funds, an assigned receivable and a model-based credit decision, using the same
+//! commands as `fen exec` and `fen decide`.
 
 use super::heading;
 use super::bank_day::{CASH, CNY};
@@ -20,7 +21,7 @@ const SEATS: &str = "81002";
 const STEEL: &str = "81003";
 const RECEIVABLE: &str = "82001";
 
-/// The rule book of the decision, and its scorecard, as the project's examples have them.
+/// The credit policy and its scorecard, from the project's examples.
 const POLICY: [(&str, &str); 2] = [
     ("policy.toml", include_str!("../../../examples/decisions/policy.toml")),
     ("scorecard.toml", include_str!("../../../examples/decisions/scorecard.toml")),
@@ -28,7 +29,7 @@ const POLICY: [(&str, &str); 2] = [
 const CASE: &str = r#"{"id": "A-17", "amount": "5000000", "features":
     {"months_employed": 30, "home": "rent", "instalments_to_income": 0.15, "late_payments": 0}}"#;
 
-/// Lives through all three; gives their words. `folder` is for the decision's files.
+/// Runs all three scenarios and returns their text. `dir` receives the policy files.
 pub(super) fn run(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Failure> {
     let connection = books.as_ref();
     let accounts = [CITY, FUND, STAFF, SHOP, BUYER, SEATS, STEEL]
@@ -40,7 +41,7 @@ pub(super) fn run(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Fai
     Ok(earmarked_funds(connection)? + &found(connection)? + &decision(books, dir)?)
 }
 
-/// A payment, and what the books say to it.
+/// Posts a payment and returns its status.
 fn pay(connection: &dyn Connection, id: &str, from: &str, to: &str, fen: u64) -> Result<String, Failure> {
     let payment = json!({"op": "create_transfers", "events": [{
         "id": id, "debit_account_id": from, "credit_account_id": to, "amount": fen.to_string(), "ledger": CNY, "code": 1,

@@ -1,6 +1,7 @@
-//! How fast: a load of payments between many accounts, every batch durable before it is answered.
+//! Throughput: a load of payments between many accounts, with every batch durable before it is acknowledged.
 //!
-//! A figure for the tour, not a benchmark: it is short, and says so. `fen bench` measures.
+//! This is an illustration for the tour, not a benchmark: the run is short, and the output states that. Use
+//! `fen bench` for measurements.
 
 use super::heading;
 use super::bank_day::{account, payment};
@@ -13,20 +14,20 @@ use std::collections::VecDeque;
 use std::time::Instant;
 
 const ACCOUNTS: u128 = 100_000;
-/// In a build without optimisation the tour must not take minutes.
+/// Number of batches. Smaller in an unoptimised build, so that the tour does not take minutes.
 const BATCHES: u128 = if cfg!(debug_assertions) { 10 } else { 120 };
-/// Batches under way at a time, so that the disk and the book are both busy.
+/// Maximum number of batches in flight, so that both the disk and the book stay busy.
 const IN_FLIGHT_MAX: usize = 8;
 const FIRST_ID: u128 = 1 << 64;
 
-/// What the load did.
+/// The result of the load.
 pub(super) struct LoadReport {
-    /// Posted.
+    /// The number of transfers posted.
     pub(super) transfers: u64,
     seconds: f64,
 }
 
-/// Opens the accounts and posts between them.
+/// Opens the accounts and posts payments between them.
 pub(super) fn run(ledger: &Ledger) -> Result<LoadReport, Failure> {
     let ids: Vec<u128> = (0..ACCOUNTS).collect();
     for ids in ids.chunks(EVENTS_MAX) {
@@ -62,7 +63,7 @@ fn customer(index: u128) -> AccountId {
     AccountId::new((1_000 + index) << 64 | 1)
 }
 
-/// Payments between customers that follow from their number, so that every tour posts the same.
+/// Builds a batch of payments derived from its number, so that every tour posts the same ones.
 fn batch(number: u128) -> Body {
     let events = EVENTS_MAX as u128;
     let first = number * events;
@@ -75,9 +76,9 @@ fn batch(number: u128) -> Body {
 }
 
 impl LoadReport {
-    /// Posted a second.
+    /// Returns the transfers posted per second.
     pub(super) fn per_second(&self) -> f64 {
-        // Counts of a tour are far below 2^52, where a float would begin to round them.
+        // The tour's counts are far below 2^52, above which a float would round them.
         f64::from(u32::try_from(self.transfers).unwrap_or(u32::MAX)) / self.seconds.max(1e-9)
     }
 

@@ -1,4 +1,4 @@
-//! `fen gl adjust`: late entries, such as an auditor's adjustments.
+//! `fen gl adjust`: posts late entries, such as audit adjustments.
 
 use super::ChartArguments;
 use crate::exit::{Exit, Failure};

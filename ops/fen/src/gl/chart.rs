@@ -1,4 +1,4 @@
-//! `fen gl chart`: checks a chart of accounts, by itself or against books.
+//! `fen gl chart`: validates a chart of accounts, on its own or against a ledger.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -32,7 +32,7 @@ pub(super) struct Arguments {
     books: Address,
 }
 
-/// What the books say of a chart.
+/// The result of comparing a chart with a ledger.
 #[derive(Default)]
 struct ChartComparison {
     missing: Vec<UnmappedSource>,
@@ -42,7 +42,8 @@ struct ChartComparison {
 
 fn compare(chart: &Chart, books: &dyn Connection) -> Result<ChartComparison, Failure> {
     let all = source_balances(books, None, &|role| chart.splits_by_product(role))?;
-    // Every product has the account of every role: one role's are enough to know them.
+    // Every product has an account for every role, so the accounts of one role are enough to list the
+    // products.
     let mut products = Vec::new();
     for ledger in all.iter().map(|balance| balance.ledger).collect::<std::collections::BTreeSet<_>>() {
         for account in accounts(books, ledger, CONTROL_CODE)? {
@@ -89,12 +90,12 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Err(failure.help(format!("{advice}:\n\n{}", remedies.join("\n\n"))))
 }
 
-/// The accounts that the file states: the balance sheet adds others for what is overdrawn.
+/// Returns the accounts specified in the file. The balance sheet adds further ones for overdrawn balances.
 fn declared_accounts(chart: &Chart) -> impl Iterator<Item = &ChartAccount> {
     chart.accounts.iter().filter(|account| account.line > 0)
 }
 
-/// What stands under an account.
+/// Formats the codes and roles that map to an account.
 fn sources(account: &ChartAccount) -> String {
     let codes = account.codes.iter().map(ToString::to_string);
     let roles = account.roles.iter().map(|role| i18n::display_name(role.name()));

@@ -1,4 +1,4 @@
-//! `fen gl close`: the end of a month, a quarter or a year.
+//! `fen gl close`: closes a month, a quarter or a year.
 
 use super::period::{self, ReportPeriod};
 use super::{ChartArguments, money};
@@ -76,18 +76,18 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// A month or a quarter posts nothing.
+/// Closes a month or a quarter, which posts nothing.
 fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) -> Result<Exit, Failure> {
     let Arguments { charted: chart_arguments, rates, preview, .. } = arguments;
     let books = chart_arguments.books.open()?;
-    // What seems forgotten is seen with the help of a chart; without one the month is closed all the same.
+    // Detecting missed steps needs a chart; without one, the month is still closed.
     let chart = (chart_arguments.chart.exists() || rates.is_some()).then(|| chart_arguments.read()).transpose()?;
     let period = BusinessYear { first, last };
     let mut omissions = Vec::new();
     if let Some(chart) = &chart {
         let rates = rates.as_deref().map(|path| super::read_rates(chart, path)).transpose()?;
         omissions = match omissions::check_period_end(books.as_ref(), chart, rates.as_ref(), period) {
-            // Who runs the nodes closes months, too, and sees no sums.
+            // Operators also close months, but may not read totals.
             Err(AccountingError::Books(ConnectionError::Rejected(_))) => Vec::new(),
             result => result?,
         };
@@ -116,7 +116,7 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
     print_outcome(&outcome, &[], message.trim_end(), json)
 }
 
-/// What seems forgotten, and what to do about it.
+/// Formats the steps that appear to have been missed, with their remedies.
 fn notes(omissions: &[Omission], year: BusinessYear, ledger_arguments: &str) -> String {
     if omissions.is_empty() {
         return String::new();
@@ -139,7 +139,7 @@ fn notes(omissions: &[Omission], year: BusinessYear, ledger_arguments: &str) -> 
     out
 }
 
-/// A period as this command takes it.
+/// Formats a period as an argument for this command.
 fn period_name(year: BusinessYear) -> String {
     let month = |day: Day| day.to_string().chars().take(7).collect::<String>();
     if month(year.first) == month(year.last) {
@@ -168,7 +168,7 @@ fn to_text(chart: &Chart, closing: &Closing, posted_counts: Option<(usize, usize
         let ClosingLine { chart_index: place, ledger, side, amount, account, .. } = *line;
         let chart_account = &chart.accounts[place];
         let amount = print::unsigned_money(ledger, amount);
-        // What was earned stands on the credit, and is taken away by a debit.
+        // Income has a credit balance, which a debit closes.
         let (debit, credit) =
             if side == PostingSide::Credit { (amount, String::new()) } else { (String::new(), amount) };
         let name = print::account_name(account).replace('_', " ");

@@ -1,4 +1,4 @@
-//! `fen gl day`: the day's journal for the bank's accounting system.
+//! `fen gl day`: exports a day's journal for the bank's accounting system.
 
 use super::{ChartArguments, plain_money};
 use crate::exit::{Exit, Failure, print_stdout};
@@ -43,7 +43,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         print_stdout(&text)?;
         return Ok(Exit::Done);
     };
-    // A file bears its name only when it is whole.
+    // The file is renamed into place only once it is complete.
     let temp_path = fen_export::temp_path(path);
     std::fs::write(&temp_path, text)
         .and_then(|()| std::fs::rename(&temp_path, path))
@@ -80,7 +80,7 @@ fn to_csv(chart: &Chart, journal: &DayJournal) -> Result<String, Failure> {
     String::from_utf8(bytes).map_err(|error| fault(&error))
 }
 
-/// The letters of a ledger's currency; its number where it is none.
+/// Returns a ledger's currency code, or its number if it is not a currency.
 fn currency(ledger: u32) -> String {
     let code = currency_code(ledger);
     if code == "XXX" { ledger.to_string() } else { code.to_owned() }

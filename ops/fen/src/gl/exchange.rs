@@ -1,4 +1,4 @@
-//! `fen gl positions`, `revalue` and `exchange`: foreign currencies.
+//! `fen gl positions`, `revalue` and `exchange`: foreign currency commands.
 
 use super::{ChartArguments, money};
 use crate::exit::{Exit, Failure, print_stdout};
@@ -88,7 +88,7 @@ pub(super) struct Exchange {
     preview: bool,
 }
 
-/// Per cent, in parts of a million.
+/// Parses a percentage into parts per million.
 fn percent(text: &str) -> Result<u128, String> {
     let parts = Money::parse(text, 4).map(Money::get).filter(|parts| *parts < PARTS);
     parts.ok_or_else(|| {
@@ -96,7 +96,7 @@ fn percent(text: &str) -> Result<u128, String> {
     })
 }
 
-/// What one side has more, with a minus where that is not the one that counts.
+/// Formats the net balance, with a minus sign if it is not on the normal side.
 fn balance(ledger: u32, sum: &DebitsAndCredits, normal_side: PostingSide) -> String {
     let (side, amount) = sum.net();
     let sign = if side == normal_side || sum.is_balanced() { "" } else { "-" };

@@ -1,4 +1,4 @@
-//! Periods that are closed to value dates: a month, a quarter, a business year; and `fen gl reopen`.
+//! Periods that are closed to value dates (a month, a quarter or a business year), and `fen gl reopen`.
 
 use super::ChartArguments;
 use crate::exit::{Exit, Failure};
@@ -21,11 +21,11 @@ pub(super) enum ReportPeriod {
         /// The last day.
         last: Day,
     },
-    /// A business year that is named by its first and its last month.
+    /// A business year specified by its first and last month.
     Span(BusinessYear),
 }
 
-/// The first and the last day of a month such as `2026-11`.
+/// Returns the first and last day of a month such as `2026-11`.
 fn month(text: &str) -> Option<(Day, Day)> {
     let (year, month) = text.split_once('-')?;
     let first = Day::from_ymd(year.parse().ok()?, month.parse().ok()?, 1)?;
@@ -33,7 +33,7 @@ fn month(text: &str) -> Option<(Day, Day)> {
 }
 
 impl ReportPeriod {
-    /// Reads `2026`, `2026-11`, `2026-Q4` or `2026-04..2027-03`.
+    /// Parses `2026`, `2026-11`, `2026-Q4` or `2026-04..2027-03`.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let invalid =
             || translate!("invalid period '{}': write 2026, 2026-11, 2026-Q4 or 2026-04..2027-03", text);
@@ -56,7 +56,7 @@ impl ReportPeriod {
         Ok(Self::Months { first, last })
     }
 
-    /// Its first and its last day, where business years begin in a month.
+    /// Returns the first and last day of the period, given the month in which business years begin.
     pub(super) fn days(self, year_start_month: u32) -> Result<(Day, Day), Failure> {
         match self {
             Self::Year(year) => {
@@ -68,7 +68,7 @@ impl ReportPeriod {
     }
 }
 
-/// Refuses value dates up to a day from now on.
+/// Closes all value dates through the given day.
 pub(super) fn close(connection: &dyn Connection, through: Day) -> Result<CommandOutcome, Failure> {
     send(connection, &json!({"op": "close_period", "through": through.to_string()}))
 }
@@ -92,7 +92,7 @@ pub(super) struct Reopen {
 
 /// Runs `fen gl reopen`.
 pub(super) fn reopen(arguments: &Reopen, json: bool) -> Result<Exit, Failure> {
-    // Only a year depends on the chart, which says in which month it begins.
+    // Only a year depends on the chart, which specifies its first month.
     let needs_chart = matches!(arguments.period, ReportPeriod::Year(_)) && arguments.charted.chart.exists();
     let year_start_month = if needs_chart { arguments.charted.read()?.year_begins } else { 1 };
     let (first, _) = arguments.period.days(year_start_month)?;

@@ -1,4 +1,4 @@
-//! `fen gl reconcile`: another bank's statement against our account there.
+//! `fen gl reconcile`: reconciles another bank's statement with our nostro account.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -76,11 +76,11 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(if reconciled.is_reconciled() && findings.missing.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
-/// What is told of the statements themselves.
+/// Findings about the statements themselves.
 struct StatementFindings<'s> {
-    /// What stands in them and is not booked there.
+    /// Entries in the statements that the other bank has not booked.
     unbooked: Vec<&'s (NotBooked, BankEntry)>,
-    /// What lacks.
+    /// Descriptions of the missing parts.
     missing: Vec<String>,
 }
 
@@ -98,7 +98,8 @@ fn describe_missing(ledger: u32, part: MissingPart) -> String {
     }
 }
 
-/// Takes in statements that are not there yet: that of a day comes again with that of its month, and in files that were put together.
+/// Adds statements, skipping duplicates. A daily statement recurs in the monthly one and in concatenated
+/// files.
 fn add_unique(statements: &mut Vec<BankStatement>, incoming: Vec<BankStatement>) {
     for statement in incoming {
         if !statements.contains(&statement) {
@@ -107,7 +108,7 @@ fn add_unique(statements: &mut Vec<BankStatement>, incoming: Vec<BankStatement>)
     }
 }
 
-/// The statements of a file, whatever its form.
+/// Reads the statements in a file of any supported format.
 fn read(path: &Path, map: Option<&Path>) -> Result<Vec<BankStatement>, Failure> {
     let bytes =
         std::fs::read(path).map_err(|error| Failure::unreachable(format!("{}: {error}", path.display())))?;
@@ -126,8 +127,8 @@ fn read(path: &Path, map: Option<&Path>) -> Result<Vec<BankStatement>, Failure> 
     }
 }
 
-/// The statements of the account that is asked for; without a name they must be of one. An account of several currencies has a statement of
-/// each: the one in our account's currency is meant.
+/// Selects the statements of the requested account. If none is specified, all must be for one account. A
+/// multi-currency account has a statement per currency, and the one in our account's currency is selected.
 fn select_account(
     all: Vec<BankStatement>,
     requested: Option<&str>,

@@ -1,4 +1,5 @@
-//! `fen gl balance-sheet` and `fen gl income`: the statements, and the accounts behind a figure.
+//! `fen gl balance-sheet` and `fen gl income`: the financial statements, and the accounts that make up each
+//! amount.
 
 use super::{ChartArguments, money, signed};
 use crate::exit::{Exit, Failure, print_stdout};
@@ -94,7 +95,8 @@ pub(super) fn balance_sheet(arguments: &BalanceSheet, json: bool) -> Result<Exit
     let before = year_before(*date);
     let previous = if shared.previous { sheets_of(before)? } else { Vec::new() };
     let previous_sheet = |ledger: u32| previous.iter().find(|sheet| sheet.ledger == ledger);
-    // Rounded to one currency, a sheet may differ by what no revaluation has posted yet.
+    // After conversion to one currency, a sheet may be off by revaluation differences that have not been
+    // posted yet.
     let is_balanced = shared.rates.is_some() || sheets.iter().all(|sheet| sheet.total().is_balanced());
     let title = translate!("balance sheet of {}, {}\n", date, chart.name);
     print_stdout(&if json {
@@ -128,7 +130,7 @@ pub(super) fn balance_sheet(arguments: &BalanceSheet, json: bool) -> Result<Exit
     Ok(if is_balanced { Exit::Done } else { Exit::Rejected })
 }
 
-/// The same day a year before; of a month's last day that month's last.
+/// Returns the same day one year earlier. The last day of a month maps to that month's last day.
 fn year_before(day: Day) -> Day {
     let next = day.plus_days(1).filter(|next| next.ymd().2 == 1);
     let before = match next {
@@ -138,7 +140,7 @@ fn year_before(day: Day) -> Day {
     before.unwrap_or(day)
 }
 
-/// A table of numbers, names and an amount for each column; what it is of stands above it.
+/// Formats a table of account numbers, names and one amount per column, with optional column headings.
 fn format_table(mut rows: Vec<Vec<String>>, headings: Option<&[String; 2]>) -> String {
     let amount_columns = headings.map_or(1, |headings| headings.len());
     if let Some(headings) = headings {
@@ -153,14 +155,14 @@ fn format_amount(ledger: u32, kind: AccountKind, sum: &DebitsAndCredits) -> Stri
     format!("{sign}{}", money(ledger, amount))
 }
 
-/// The figures of one column, by place in the chart.
+/// The amounts of one column, keyed by index in the chart.
 type ColumnAmounts<'a> = &'a [(usize, DebitsAndCredits)];
 
 fn amount_at(balances: ColumnAmounts<'_>, index: usize) -> DebitsAndCredits {
     balances.iter().find(|(candidate, _)| *candidate == index).map(|(_, sum)| *sum).unwrap_or_default()
 }
 
-/// The rows of one kind of account, a figure for each column, with their totals, which are added to `whole`.
+/// Returns the rows for one kind of account, with an amount per column, and adds their totals to `totals`.
 fn rows(
     chart: &Chart,
     ledger: u32,
@@ -191,7 +193,7 @@ fn total(name: &str, amounts: impl IntoIterator<Item = String>) -> Vec<String> {
     [String::new(), translate(name).to_owned()].into_iter().chain(amounts).collect()
 }
 
-/// A sheet, and the one of a year before beside it.
+/// Formats a balance sheet, optionally alongside the previous year's.
 fn format_sheet(chart: &Chart, sheets: &[&BalanceSheetReport], headings: Option<&[String; 2]>) -> String {
     let ledger = sheets[0].ledger;
     let all: Vec<ColumnAmounts<'_>> = sheets.iter().map(|sheet| &sheet.totals[..]).collect();
@@ -305,7 +307,7 @@ pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// What the figures of a ledger come to, and whether that is a profit.
+/// Returns the net result of a ledger's amounts, labelled as profit or loss.
 fn result(balances: &[(usize, DebitsAndCredits)]) -> (&'static str, Total) {
     let mut net_total = DebitsAndCredits::default();
     for (_, sum) in balances {
@@ -315,7 +317,7 @@ fn result(balances: &[(usize, DebitsAndCredits)]) -> (&'static str, Total) {
     (if side == PostingSide::Credit || amount == Total::default() { "PROFIT" } else { "LOSS" }, amount)
 }
 
-/// A statement, and the one of a year before beside it.
+/// Formats an income statement, optionally alongside the previous year's.
 fn format_income(chart: &Chart, ledger: u32, all: &[ColumnAmounts<'_>], headings: Option<&[String; 2]>) -> String {
     let mut table = Vec::new();
     for (kind, name) in [(AccountKind::Income, "INCOME"), (AccountKind::Expense, "EXPENSE")] {
@@ -326,7 +328,7 @@ fn format_income(chart: &Chart, ledger: u32, all: &[ColumnAmounts<'_>], headings
     }
     let results: Vec<(&str, Total)> = all.iter().map(|balances| result(balances)).collect();
     let name = results[0].0;
-    // A loss beside a profit, or the other way round, has a minus.
+    // A loss in a profit row, or vice versa, gets a minus sign.
     let amount = |(label, amount): &(&str, Total)| {
         let is_other = *label != name && *amount != Total::default();
         format!("{}{}", if is_other { "-" } else { "" }, money(ledger, *amount))
@@ -342,7 +344,7 @@ fn income_json(chart: &Chart, ledger: u32, balances: &[(usize, DebitsAndCredits)
     json!({"currency": print::currency(ledger), "ledger": ledger, "figures": lines, "result": format!("{sign}{amount}")})
 }
 
-/// The accounts in the books behind an account of the chart.
+/// Prints the ledger accounts that make up an account of the chart.
 fn detail(
     connection: &dyn Connection,
     chart: &Chart,

@@ -1,9 +1,10 @@
-//! What layers below say went wrong. They put their English together themselves, so it is known here by its template.
+//! Translates error messages from lower layers. Those layers format their own English text, so it is matched
+//! against templates here.
 
 use super::{substitute, rejection, active_dictionary};
 use std::fmt::Display;
 
-/// As the layers say it, with `{}` for each part.
+/// The templates of those messages, with `{}` for each argument.
 pub(super) const ERROR_TEMPLATES: [&str; 55] = [
     "{}: cannot open the ledger: {}",
     "cannot open the ledger: {}",
@@ -62,13 +63,14 @@ pub(super) const ERROR_TEMPLATES: [&str; 55] = [
     "not well-formed XML: {}",
 ];
 
-/// A fault, and within it those that it names as its reason. Any other text stays as it is.
+/// Translates an error message, including any nested errors that it cites as its cause. Other text is
+/// returned unchanged.
 pub(crate) fn translate_error(message: &str) -> String {
     let Some(dictionary) = active_dictionary() else { return message.to_owned() };
     if let Some(text) = dictionary.get(message) {
         return text.to_owned();
     }
-    // The code of an ISO 20022 reason stands behind some: (AM04).
+    // Some messages end with an ISO 20022 reason code, such as (AM04).
     if let Some((prefix, code)) = message.rsplit_once(" (").filter(|(_, code)| code.len() == 5) {
         return [&translate_error(prefix), " (", code].concat();
     }
@@ -78,7 +80,8 @@ pub(crate) fn translate_error(message: &str) -> String {
     substitute(text, &parts.iter().map(|part| part as &dyn Display).collect::<Vec<_>>())
 }
 
-/// A part that is a sentence may be a status or a fault itself; a name or a number is neither.
+/// Translates an argument. One with several words may itself be a status or an error; a name or a number is
+/// neither.
 fn translate_argument(part: &str) -> String {
     if !part.contains(' ') {
         return part.to_owned();
@@ -86,7 +89,7 @@ fn translate_argument(part: &str) -> String {
     rejection(&part.replace(' ', "_")).map_or_else(|| translate_error(part), str::to_owned)
 }
 
-/// What stands in a template's places, where a text was made by it.
+/// Extracts the arguments from a message, if it matches the template.
 pub(super) fn parts<'s>(template: &str, message: &'s str) -> Option<Vec<&'s str>> {
     let (first, literals) = template.split_once("{}")?;
     let mut rest = message.strip_prefix(first)?;

@@ -1,5 +1,6 @@
-//! The program's help, and what it says of a wrong call. `clap` makes both in English, and so they stay byte for byte; for another language
-//! its texts are replaced before, and the few words that it adds by itself afterwards.
+//! Localised help and usage errors. `clap` generates both in English, and that output is left unchanged. For
+//! another language, the texts are replaced before parsing, and the few that `clap` adds itself are replaced
+//! afterwards.
 
 use super::{IN_ENGLISH, active_dictionary, translate, translate_error};
 use clap::builder::StyledStr;
@@ -8,7 +9,7 @@ use clap::{Arg, Command, Parser};
 use std::error::Error as _;
 use std::sync::atomic::Ordering;
 
-/// What `clap` writes by itself: the longer ones first, as some are parts of others.
+/// The texts that `clap` generates itself. Longer ones come first, because some are substrings of others.
 pub(super) const CLAP_TEXTS: [&str; 14] = [
     "Print this message or the help of the given subcommand(s)",
     "Print help (see more with '--help')",
@@ -26,7 +27,8 @@ pub(super) const CLAP_TEXTS: [&str; 14] = [
     "COMMAND",
 ];
 
-/// The commands of clerks. All others speak English: programs read most of what they say.
+/// The commands used by bank staff, which are translated. All others stay in English, because their output is
+/// mostly read by programs.
 pub(super) const STAFF_COMMANDS: [&str; 26] = [
     "account",
     "approve",
@@ -56,7 +58,7 @@ pub(super) const STAFF_COMMANDS: [&str; 26] = [
     "void",
 ];
 
-/// Reads the command line, as [`Parser::parse`] does.
+/// Parses the command line, like [`Parser::parse`].
 pub(crate) fn parse<T: Parser>() -> T {
     let Some(dictionary) = active_dictionary() else { return T::parse() };
     let mut look_up = |english: &str| dictionary.get(english);
@@ -71,7 +73,7 @@ pub(crate) fn parse<T: Parser>() -> T {
     parsed.unwrap_or_else(|error| exit_with(&error, &command))
 }
 
-/// Something of `clap`'s that is said in other words.
+/// An error formatter that prints a translated `clap` message.
 struct TranslatedFormatter;
 
 impl ErrorFormatter for TranslatedFormatter {
@@ -83,7 +85,7 @@ impl ErrorFormatter for TranslatedFormatter {
     }
 }
 
-/// Prints help or what is wrong, where and how `clap` does, and ends the program.
+/// Prints help or a usage error to the same stream and in the same style as `clap`, then exits.
 fn exit_with(error: &clap::Error, command: &Command) -> ! {
     let is_help = [ErrorKind::DisplayHelp, ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand];
     let text = if error.kind() == ErrorKind::DisplayVersion {
@@ -103,7 +105,7 @@ fn translate_clap_texts(text: &str) -> String {
     CLAP_TEXTS.iter().fold(text.to_owned(), |text, english| text.replace(english, translate(english)))
 }
 
-/// The choices of an option cannot be given other texts beforehand.
+/// Translates the help of option values in the rendered text, since it cannot be replaced beforehand.
 fn translate_value_help(text: String, command: &Command) -> String {
     let text = command.get_arguments().flat_map(value_help_texts).fold(text, |text, english| {
         let translation = translate(&english);
@@ -112,13 +114,13 @@ fn translate_value_help(text: String, command: &Command) -> String {
     command.get_subcommands().fold(text, translate_value_help)
 }
 
-/// What an option's choices mean.
+/// Returns the help texts of an option's possible values.
 pub(super) fn value_help_texts(argument: &Arg) -> Vec<String> {
     let values = argument.get_possible_values();
     values.iter().filter_map(|value| Some(value.get_help()?.to_string())).collect()
 }
 
-/// What is wrong with a call, and what would be right.
+/// Formats a translated usage error with its suggestions.
 #[expect(clippy::wildcard_enum_match_arm, reason = "clap may add kinds, and says all others in English")]
 fn format_usage_error(error: &clap::Error) -> String {
     let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
@@ -172,7 +174,7 @@ fn format_usage_error(error: &clap::Error) -> String {
     out + &usage + &translate!("\n\nFor more information, try '--help'.\n")
 }
 
-/// Why a value is wrong: mostly this program says so, numbers are read by `clap`.
+/// Translates the reason that a value is invalid. Most come from this program, but `clap` parses numbers.
 fn translate_reason(english: &str) -> String {
     match english.split_once(" is not in ") {
         Some((value, range)) => translate!("{} is not in {}", value, range),
@@ -180,10 +182,10 @@ fn translate_reason(english: &str) -> String {
     }
 }
 
-/// What is looked up, and what is said instead.
+/// A function that returns the translation of an English text.
 pub(super) type LookUp<'d> = &'d mut dyn FnMut(&str) -> Option<&'static str>;
 
-/// A command and all below it, in another language.
+/// Translates a command and all its subcommands.
 pub(super) fn translate_command(mut command: Command, look_up: LookUp<'_>) -> Command {
     if let Some(about) = command.get_about().map(|text| help_text(text, look_up)) {
         command = command.about(about);
@@ -206,13 +208,14 @@ pub(super) fn translate_command(mut command: Command, look_up: LookUp<'_>) -> Co
     command.mut_subcommands(|subcommand| translate_command(subcommand, look_up))
 }
 
-/// Each paragraph by itself; those that are not known stay as they are.
+/// Translates each paragraph separately, leaving unknown ones unchanged.
 fn help_text(text: &StyledStr, look_up: LookUp<'_>) -> String {
     let text = text.to_string();
     text.split("\n\n").map(|text| paragraph(text, look_up)).collect::<Vec<_>>().join("\n\n")
 }
 
-/// What the exit codes mean has a line of its own. English lines are broken anywhere, and looked up as one.
+/// Translates a paragraph, with the exit codes on a separate line. English line breaks are arbitrary, so
+/// lines are joined before the lookup.
 fn paragraph(text: &str, look_up: LookUp<'_>) -> String {
     if let Some((head @ ("Example:" | "Examples:"), lines)) = text.split_once('\n') {
         let head = look_up(head).unwrap_or(head).to_owned();
@@ -228,7 +231,8 @@ fn paragraph(text: &str, look_up: LookUp<'_>) -> String {
     translations.join("\n")
 }
 
-/// A command to be pasted; what it does may stand behind it, after some blanks.
+/// Translates an example line: the command is unchanged, and an optional remark follows it after several
+/// spaces.
 fn example(line: &str, look_up: LookUp<'_>) -> String {
     let command = line.trim_start();
     match command.split_once("   ") {

@@ -1,4 +1,4 @@
-//! That another language has all that clerks read, and nothing that nobody says any more.
+//! Checks that each language translates every text that bank staff read, and has no unused entries.
 
 use super::errors::{ERROR_TEMPLATES, parts};
 use super::help::{STAFF_COMMANDS, CLAP_TEXTS, value_help_texts, translate_command};
@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Their modules, and those that speak for all commands.
+/// The modules of the staff commands, and those shared by all commands.
 const STAFF_MODULES: [&str; 28] = [
     "access/proposals",
     "account",
@@ -44,20 +44,20 @@ const STAFF_MODULES: [&str; 28] = [
     "turnover",
 ];
 
-/// What the standard library says of numbers that are none.
+/// The standard library's integer parsing errors.
 const STD_ERRORS: [&str; 3] = [
     "cannot parse integer from empty string",
     "invalid digit found in string",
     "number too large to fit in target type",
 ];
 
-/// A text in the source, and what stands before it.
+/// A string literal in the source, with the code that precedes it.
 struct Literal {
     before: String,
     text: String,
 }
 
-/// The text that a literal stands for.
+/// Returns the value of a string literal.
 fn unescaped(literal: &str) -> String {
     let (mut out, mut rest) = (String::new(), literal.chars());
     while let Some(character) = rest.next() {
@@ -74,7 +74,7 @@ fn unescaped(literal: &str) -> String {
     out
 }
 
-/// All texts of a source file but those in comments, attributes and tests.
+/// Returns all string literals of a source file, except those in comments, attributes and tests.
 fn string_literals(source: &str) -> Vec<Literal> {
     let source = source.split("\n#[cfg(test)]\nmod tests").next().unwrap();
     let (mut found, mut offset, mut attribute) = (Vec::new(), 0, 0_i32);
@@ -114,7 +114,7 @@ fn string_literals(source: &str) -> Vec<Literal> {
     found
 }
 
-/// Whether a text is more than a name: two words stand beside each other.
+/// Returns whether a text is more than a name, that is, has two adjacent words.
 fn is_sentence(text: &str) -> bool {
     let words = text.split('{').map(|part| part.split_once('}').map_or(part, |(_, rest)| rest));
     let words = words.collect::<Vec<_>>().join("0");
@@ -137,7 +137,7 @@ fn sources(directory: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
-/// What a module says that has to have a translation.
+/// Returns a module's literal if it requires a translation.
 fn to_translate(module: &str, literal: Literal) -> Option<String> {
     let Literal { before, text } = literal;
     let text = text.trim_matches('\n');
@@ -146,13 +146,14 @@ fn to_translate(module: &str, literal: Literal) -> Option<String> {
     let is_staff_module =
         STAFF_MODULES.iter().any(|known| module == *known || module.starts_with(&format!("{known}/")));
     let is_column_header = follows_call(&["Column::Text(", "Column::Figure("]);
-    // Commands to be pasted are made by `format!`, and stay. Other languages leave out English plurals.
+    // Commands for copy and paste are built with `format!` and not translated. Other languages omit English
+    // plurals.
     let is_exempt = follows_call(&["expect(", "format!(", "starts_with("]) || before.contains("plural(");
     let needs_translation = is_translated || is_staff_module && (is_column_header || is_sentence(text) && !is_exempt);
     (needs_translation && text.chars().any(char::is_alphabetic)).then(|| text.to_owned())
 }
 
-/// Looks up the help of all of clerks' commands.
+/// Looks up the help texts of all staff commands.
 fn help(look_up: &mut dyn FnMut(&str) -> Option<&'static str>) {
     let root = Fen::command();
     let about =
@@ -195,7 +196,7 @@ fn every_language_covers_exactly_the_staff_texts() {
             required.extend(to_translate(&module, literal));
         }
     }
-    // Names that lower layers give to states, roles and postings.
+    // Names of states, roles and postings that are defined in lower layers.
     let (mut lower_layer_files, mut names) = (Vec::new(), String::new());
     sources(&source.join("../../../ledger"), &mut lower_layer_files);
     lower_layer_files.push(source.join("../../../cluster/access/src/proposal.rs"));
@@ -213,7 +214,7 @@ fn every_language_covers_exactly_the_staff_texts() {
             found
         });
         let is_used = |english: &str| {
-            // A name may be put together with what is meant by it, or with a currency.
+            // A name may be combined with a disambiguation or a currency.
             let word = english.split(" (").next().unwrap();
             let forms = [word.to_owned(), word.replace(' ', "_"), format!("{word} {{}}")];
             used.contains(english)
@@ -242,7 +243,7 @@ fn every_language_covers_exactly_the_staff_texts() {
 #[test]
 fn translations_have_the_english_placeholders() {
     for (english, text) in LANGUAGES.iter().flat_map(|language| language.texts.concat()) {
-        // JSON in an example has other braces.
+        // Braces in JSON examples are not placeholders.
         if !english.contains("{}") {
             continue;
         }

@@ -1,4 +1,4 @@
-//! The customers' accounts that a file names.
+//! The customer accounts that a file refers to.
 
 use super::target::ImportTarget;
 use crate::exit::Failure;
@@ -6,56 +6,56 @@ use fen_book::{AccountId, EVENTS_MAX};
 use fen_tabular::{is_total_label, padded, plain_number, strip_leading_zeros};
 use std::collections::{HashMap, HashSet};
 
-/// Ids that one account may be looked up by, at most.
+/// The maximum number of ids under which one account is looked up.
 const FORMER_MAX: usize = 8;
 
-/// The most digits of an account's number.
+/// The maximum number of digits in an account number.
 const DIGITS_MAX: usize = 34;
 
-/// Accounts that are asked for, to find out how many zeros stood in front of their numbers.
+/// The number of accounts that are probed to find out how many leading zeros their numbers had.
 const PROBED_MAX: usize = 256;
 
-/// A customer's account as the file names it.
+/// A customer account as named in the file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct NamedAccount {
-    /// In the file's words.
+    /// The name in the file.
     pub(crate) name: Box<str>,
-    /// In the ledger.
+    /// The id in the ledger.
     pub(crate) id: u128,
-    /// What an earlier release may have opened it under.
+    /// The ids under which an earlier release may have opened it.
     pub(crate) former_ids: Vec<u128>,
     /// Its currency.
     pub(crate) ledger: u32,
 }
 
-/// Every account that the file has named so far.
+/// All accounts seen in the file so far.
 #[derive(Default, Debug)]
 pub(crate) struct ImportedAccounts {
     by_name: HashMap<Box<str>, u32>,
-    /// The same by its id: an IBAN with and without spaces is one account.
+    /// The index by id. An IBAN with and without spaces is the same account.
     by_id: HashMap<u128, u32>,
-    /// Numbers without the zeros in front of them.
+    /// The index by account number without leading zeros.
     numbers: HashMap<Box<str>, u32>,
     list: Vec<NamedAccount>,
 }
 
 impl ImportedAccounts {
-    /// The account of an index.
+    /// Returns the account at an index.
     pub(crate) fn get(&self, index: u32) -> &NamedAccount {
         &self.list[index as usize]
     }
 
-    /// All of them, by index.
+    /// Iterates over all accounts in index order.
     pub(crate) fn iter(&self) -> impl Iterator<Item = &NamedAccount> {
         self.list.iter()
     }
 
-    /// How many there are.
+    /// Returns the number of accounts.
     pub(crate) fn len(&self) -> usize {
         self.list.len()
     }
 
-    /// Takes out an account that is no account but the name of a total, which was met last.
+    /// Removes the most recently added account if its name is really the label of a total.
     pub(crate) fn remove_total_label(&mut self, index: u32) {
         let is_last = index as usize + 1 == self.list.len();
         if is_last && self.list.last().is_some_and(|account| is_total_label(&account.name)) {
@@ -65,7 +65,8 @@ impl ImportedAccounts {
         }
     }
 
-    /// What is to be said of a name that may be a number with thousands signs, which is another name without them.
+    /// Returns a warning if a name looks like a number with thousands separators, which would be a different
+    /// account without them.
     pub(crate) fn ambiguous_name_warning(&self) -> Option<String> {
         let (name, digits) = self.list.iter().find_map(|account| {
             let (digits, _) = plain_number(&account.name)?;
@@ -76,7 +77,7 @@ impl ImportedAccounts {
         ))
     }
 
-    /// Takes the accounts that are in the books under a former id alone by that id.
+    /// Switches accounts to a former id if they exist in the ledger only under that id.
     pub(crate) fn resolve_former_ids(&mut self, books: &ImportTarget) -> Result<(), Failure> {
         let mut named: Vec<&mut NamedAccount> =
             self.list.iter_mut().filter(|account| !account.former_ids.is_empty()).collect();
@@ -96,8 +97,8 @@ impl ImportedAccounts {
         Ok(())
     }
 
-    /// Takes accounts whose numbers a spreadsheet has robbed of the zeros in front of them by the ids that they have in the books; `id` makes
-    /// an id of a name.
+    /// Resolves accounts whose leading zeros a spreadsheet has stripped to their ids in the ledger. `id`
+    /// derives an id from a name.
     pub(crate) fn resolve_leading_zeros(
         &mut self,
         books: &ImportTarget,
@@ -111,7 +112,7 @@ impl ImportedAccounts {
         let ids: Vec<u128> = unresolved.iter().map(|account| account.id).collect();
         let found = existing_accounts(books, &ids)?;
         unresolved.retain(|account| found.get(&account.id) != Some(&account.ledger));
-        // All numbers of a bank are equally long.
+        // All account numbers of a bank have the same length.
         let mut lengths = HashSet::new();
         for account in unresolved.iter().take(PROBED_MAX) {
             let names =
@@ -144,7 +145,7 @@ impl ImportedAccounts {
         Ok(())
     }
 
-    /// The index of an account, which is taken in where it is new.
+    /// Returns the index of an account, adding it if it is new.
     pub(crate) fn find_or_add(
         &mut self,
         name: &str,
@@ -186,7 +187,7 @@ impl ImportedAccounts {
     }
 }
 
-/// Which of these accounts are in the books, with their ledgers.
+/// Returns those of these accounts that exist, with their ledger codes.
 fn existing_accounts(books: &ImportTarget, ids: &[u128]) -> Result<HashMap<u128, u32>, Failure> {
     let mut existing_accounts = HashMap::new();
     for ids in ids.chunks(EVENTS_MAX) {

@@ -1,50 +1,50 @@
-//! Puts a day's rows in order and compares each with the balance that the source printed.
+//! Orders a day's rows and reconciles each with the balance printed in the source file.
 //!
-//! The balance that runs is the source's own: after a difference the next row is held against what was printed,
-//! so one break is one finding and not a trail of them. Beside it runs the sum of the rows, which is what the
-//! ledger will hold; a report shows both.
+//! The running balance is the source's own. After a mismatch, the next row is checked against the printed
+//! balance, so one break produces one finding rather than a cascade. The sum of the rows, which the ledger
+//! will hold, is tracked separately, and the report shows both.
 
 use super::mapping::{OpeningRule, RowOrder};
 use super::row::Row;
 use super::running_balance::{Agreement, PrintedRow, agreement, running_order};
 use std::collections::HashMap;
 
-/// A row in its place, and what was found.
+/// A row in its final order, with the result of its check.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct CheckedRow {
     /// The row.
     pub(crate) row: Row,
-    /// The balance printed before it plus its amount.
+    /// The previous printed balance plus the row's amount.
     pub(crate) expected: i128,
-    /// How that compares with the balance printed; `None` where none is.
+    /// How that compares with the row's printed balance, or `None` if it has none.
     pub(crate) agreement: Option<Agreement>,
-    /// The sum of the account's rows up to here.
+    /// The sum of the account's rows up to and including this one.
     pub(crate) sum: i128,
-    /// Whether a balance of the account was printed before the row.
+    /// Whether the account has an earlier printed balance.
     pub(crate) has_previous_balance: bool,
 }
 
-/// What runs along with each account.
+/// The running totals of one account.
 #[derive(Clone, Copy, Default)]
 struct RunningTotals {
     printed: Option<i128>,
     sum: i128,
 }
 
-/// How the rows compare, counted.
+/// Counts of the check results.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct CheckCounts {
     /// All rows.
     pub(crate) rows: u64,
-    /// The printed balance is right.
+    /// Rows whose printed balance matches.
     pub(crate) agree: u64,
-    /// It differs within the source's own rounding.
+    /// Rows that differ within the source's rounding tolerance.
     pub(crate) rounded: u64,
-    /// It differs by more.
+    /// Rows that differ by more.
     pub(crate) breaks: u64,
-    /// The source printed none.
+    /// Rows without a printed balance.
     pub(crate) unprinted: u64,
-    /// Printed balances below zero.
+    /// Rows with a negative printed balance.
     pub(crate) below_zero: u64,
 }
 
@@ -61,7 +61,7 @@ impl CheckCounts {
     }
 }
 
-/// Judges days one after the other.
+/// Checks running balances day by day.
 pub(crate) struct BalanceChecker {
     order: RowOrder,
     rounding: i128,
@@ -71,22 +71,22 @@ pub(crate) struct BalanceChecker {
 }
 
 impl BalanceChecker {
-    /// With a mapping's rules; `rounding` in minor units.
+    /// Creates a checker with a mapping's rules. `rounding` is in minor units.
     pub(crate) fn new(order: RowOrder, rounding: i128, opening: OpeningRule) -> Self {
         Self { order, rounding, opening, running: Vec::new(), counts: CheckCounts::default() }
     }
 
-    /// What has been found so far.
+    /// Returns the counts so far.
     pub(crate) fn counts(&self) -> CheckCounts {
         self.counts
     }
 
-    /// The sum of an account's rows so far.
+    /// Returns the sum of an account's rows so far.
     pub(crate) fn sum(&self, account: u32) -> i128 {
         self.running.get(account as usize).map_or(0, |running| running.sum)
     }
 
-    /// The rows of one day, account after account, each account's rows in their order.
+    /// Orders and checks the rows of one day, account by account.
     pub(crate) fn check_day(&mut self, rows: Vec<Row>) -> Vec<CheckedRow> {
         match self.order {
             RowOrder::AsInTheFile => rows.into_iter().map(|row| self.check_row(row)).collect(),
@@ -104,7 +104,8 @@ impl BalanceChecker {
         }
     }
 
-    /// The order of one account's rows of one day; the file's own where a row has no printed balance.
+    /// Returns the order of one account's rows for one day. The file order is used if any row has no printed
+    /// balance.
     fn order_of(&mut self, group: &[Row]) -> Vec<usize> {
         let Some(first) = group.first() else { return Vec::new() };
         let printed: Vec<PrintedRow> = group
@@ -126,7 +127,7 @@ impl BalanceChecker {
         &mut self.running[index]
     }
 
-    /// The balance printed before a row.
+    /// Returns the printed balance before a row.
     fn balance_before(&mut self, row: &Row) -> i128 {
         let opening = match (self.opening, row.balance) {
             (OpeningRule::FromTheFirstRow, Some(balance)) => balance - row.amount,
@@ -148,7 +149,7 @@ impl BalanceChecker {
     }
 }
 
-/// The rows of each account, accounts in the order of their first row.
+/// Groups rows by account, in order of each account's first row.
 fn by_account(rows: Vec<Row>) -> Vec<Vec<Row>> {
     let mut groups: Vec<Vec<Row>> = Vec::new();
     let mut group_of: HashMap<u32, usize> = HashMap::new();

@@ -1,5 +1,5 @@
-//! The first reading of an import: every row must be one that the mapping can read, and the file must agree with itself.
-//! Nothing is posted before that.
+//! The first pass of an import: every row must be valid for the mapping, and the file must be
+//! self-consistent. Nothing is posted before this pass succeeds.
 
 use super::accounts::ImportedAccounts;
 use super::mapping::Mapping;
@@ -20,25 +20,26 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-/// Bad rows named before the rest is only counted.
+/// The number of invalid rows that are listed. The rest are only counted.
 const BAD_ROWS_LISTED_MAX: usize = 20;
 
-/// Lines under each other that may be titles, totals and notes; more of them are rows that the mapping does not fit.
+/// The maximum number of consecutive lines treated as titles, totals or notes. A longer run counts as rows
+/// that do not fit the mapping.
 const NON_DATA_LINES_MAX: usize = 20;
 
-/// Digits that a spreadsheet keeps of a number; it writes zeros for the others.
+/// The significant digits that a spreadsheet retains. It replaces the rest with zeros.
 const SPREADSHEET_DIGITS: usize = 15;
 
-/// So many zeros there are by chance in one file of a thousand.
+/// This many zeros occur by chance in one file in a thousand.
 const SUSPICIOUS_ZEROS: usize = 3;
 
-/// Long numbers, as far as they show whether a spreadsheet has rounded them.
+/// Evidence of whether a spreadsheet has rounded the long numbers.
 #[derive(Default)]
 struct LongNumbers {
-    /// Numbers that end in zeros where a spreadsheet would write them, and the first one.
+    /// The count of numbers that end in zeros as if rounded, and the first such number.
     rounded: u64,
     first: Option<(u64, String)>,
-    /// How many zeros these are, of all.
+    /// The total number of those zeros.
     zeros: usize,
     has_exact: bool,
 }
@@ -58,7 +59,8 @@ impl LongNumbers {
         }
     }
 
-    /// What to say of a key where several of its numbers end so; numbers that are times of the day may do that rightly.
+    /// Returns a warning if several numbers in the key look rounded. Numbers that are times of day may
+    /// legitimately end in zeros.
     fn key_warning(self) -> Option<String> {
         let (line, number) = self.first.filter(|_| self.rounded > 1 && !self.has_exact)?;
         Some(format!(
@@ -66,7 +68,7 @@ impl LongNumbers {
         ))
     }
 
-    /// What to say of accounts, each of which was looked at once.
+    /// Returns a warning if account numbers look rounded. Each account must have been observed once.
     fn account_warning(self) -> Option<String> {
         let (_, number) = self.first.filter(|_| self.zeros >= SUSPICIOUS_ZEROS && !self.has_exact)?;
         Some(format!(
@@ -75,27 +77,28 @@ impl LongNumbers {
     }
 }
 
-/// What the first reading found.
+/// The result of the first pass.
 pub(crate) struct Checked {
-    /// The rows, ready to be gone through by day.
+    /// The rows, ready to be iterated by day.
     pub(crate) spool: Spool,
-    /// How they are to be taken.
+    /// How the rows are to be interpreted.
     pub(crate) convention: Convention,
-    /// The accounts that they name.
+    /// The accounts that the rows refer to.
     pub(crate) accounts: ImportedAccounts,
-    /// Of the files and the mapping.
+    /// A hash of the files and the mapping.
     pub(crate) fingerprint: String,
-    /// How many rows there are.
+    /// The number of rows.
     pub(crate) rows: u64,
-    /// How many the mapping's `[[skip]]` rules took.
+    /// The number of rows that the mapping's `[[skip]]` rules matched.
     pub(crate) skipped: u64,
-    /// Lines that are no rows.
+    /// Lines that are not data rows.
     pub(crate) ignored_lines: Vec<SkippedLine>,
-    /// What a person should look at.
+    /// Warnings for the user to review.
     pub(crate) warnings: Vec<String>,
 }
 
-/// Reads all files through; `place` is where rows may be kept while they are sorted.
+/// Reads and validates all files. `spool_directory` is the directory in which rows may be spooled for
+/// sorting.
 pub(crate) fn check(
     files: &[PathBuf],
     mapping: &Mapping,
@@ -125,7 +128,7 @@ pub(crate) fn check(
     pass.finish(mapping, HEXLOWER.encode(&fingerprint.finalize()[..8]))
 }
 
-/// The decimal sign that the files show, where the mapping does not state it.
+/// Detects the decimal separator from the files, unless the mapping specifies it.
 fn signs(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Separators>, Failure> {
     if mapping.amount.is_none() || specified_decimal(mapping).is_some() {
         return Ok(None);
@@ -142,7 +145,7 @@ fn signs(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Separators>, Fai
     })
 }
 
-/// What is gathered while files are read.
+/// The state accumulated while the files are read.
 struct FirstPass {
     spool: Spool,
     accounts: ImportedAccounts,
@@ -180,7 +183,8 @@ impl FirstPass {
     }
 
     fn read_file(&mut self, path: &Path, mut source: Source<'_>) -> Result<(), Failure> {
-        // Lines that may be titles, totals or notes: they are, unless rows stand above and below.
+        // Lines that may be titles, totals or notes. They are treated as such unless there are data rows both
+        // above and below.
         let mut non_data_lines: Vec<BadRow> = Vec::new();
         let mut sums = SummaryDetector::default();
         let (mut good, bad_before, sections_before) = (0_u64, self.bad_count, self.sections);
@@ -234,7 +238,7 @@ impl FirstPass {
         Ok(())
     }
 
-    /// Takes in a row that moves money.
+    /// Adds a row that moves money.
     fn add_row(&mut self, entry: ImportRow) -> Result<(), Failure> {
         if entry.side == Side::Debit {
             self.debits.observe(entry.line, entry.amount);

@@ -1,7 +1,9 @@
-//! How far an import came, kept beside the data so that the next one need not send again what is there.
+//! The progress of an import, stored next to the data so that the next run need not resend rows that are
+//! already present.
 //!
-//! A mark is only a short cut. What makes resuming right is that every row has one id for ever; a mark that is
-//! lost, torn, of another file or of other data is passed over, and the rows are sent again to answer `exists`.
+//! The checkpoint is only an optimisation. Resuming is correct because every row has a permanent id. A
+//! checkpoint that is missing, torn, or belongs to another file or ledger is ignored, and the rows are resent
+//! and return `exists`.
 
 use super::target::ImportTarget;
 use super::mapping::ImportedKind;
@@ -10,40 +12,42 @@ use serde::{Deserialize, Serialize};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// The present order of posting: within a day as the bank did the rows, with the fee behind its row.
+/// Version of the current posting order: within a day in the bank's order, with each fee after its row.
 const POSTING_ORDER_VERSION: u8 = 2;
 
-/// Where one file's import into one directory keeps its mark.
+/// The checkpoint file for the import of one file into one data directory.
 pub(crate) struct CheckpointFile {
     path: Option<PathBuf>,
 }
 
-/// How far an import came.
+/// The progress of an import.
 #[derive(Serialize, Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
 #[serde(deny_unknown_fields)]
 struct ImportCheckpoint {
-    /// In which order rows are posted: a mark of another order counts other rows.
+    /// The version of the posting order. A checkpoint with a different order counts different rows.
     order: u8,
-    /// Rows, in the order of posting, that the ledger has.
+    /// The number of rows, in posting order, that are in the ledger.
     rows: u64,
-    /// The last of them, upper and lower half.
+    /// The id of the last of those rows, as upper and lower halves.
     last: (u64, u64),
 }
 
 impl CheckpointFile {
-    /// The mark of the file and mapping with this fingerprint; without a directory there is none.
+    /// Returns the checkpoint for the file and mapping with this fingerprint. Without a directory, nothing is
+    /// stored.
     pub(crate) fn new(imports: Option<&Path>, fingerprint: &str) -> Self {
         Self { path: imports.map(|directory| directory.join(format!("{fingerprint}.mark"))) }
     }
 
-    /// How many rows need not be sent again.
+    /// Returns the number of rows that need not be resent.
     pub(crate) fn rows_present(&self, records: ImportedKind, ledger: &ImportTarget) -> u64 {
         self.read()
             .filter(|checkpoint| checkpoint.order == POSTING_ORDER_VERSION && is_in_ledger(checkpoint, records, ledger))
             .map_or(0, |checkpoint| checkpoint.rows)
     }
 
-    /// Notes that the ledger has the first `rows` rows. A mark that cannot be written costs time, not rows.
+    /// Records that the first `rows` rows are in the ledger. A failed write only costs time, and loses no
+    /// rows.
     pub(crate) fn write(&self, rows: u64, last: u128) {
         let Some(path) = &self.path else { return };
         let checkpoint = ImportCheckpoint { order: POSTING_ORDER_VERSION, rows, last: halves(last) };
@@ -54,7 +58,7 @@ impl CheckpointFile {
         }
     }
 
-    /// Forgets it, so that the next import sends, and reports on, every row.
+    /// Deletes the checkpoint, so that the next import sends and reports on every row.
     pub(crate) fn remove(&self) {
         if let Some(path) = &self.path {
             fs::remove_file(path).unwrap_or_default();
@@ -66,7 +70,8 @@ impl CheckpointFile {
     }
 }
 
-/// Rows are posted in order, so where the last is, all before it are.
+/// Checks that the checkpoint's last row is in the ledger. Rows are posted in order, so all earlier ones then
+/// are too.
 fn is_in_ledger(checkpoint: &ImportCheckpoint, records: ImportedKind, ledger: &ImportTarget) -> bool {
     let id = u128::from(checkpoint.last.0) << 64 | u128::from(checkpoint.last.1);
     match records {

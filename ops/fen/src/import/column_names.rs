@@ -1,9 +1,10 @@
-//! How banks name their columns, in the languages that their exports come in; spelling does not matter.
+//! Column names that banks use in their exports, in many languages. Matching ignores differences in spelling
+//! such as case.
 
 use fen_tabular::folded;
 use fen_terms::Currency;
 
-/// What a column holds.
+/// The meaning of a column.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Role {
     Key,
@@ -20,7 +21,7 @@ pub(super) enum Role {
     State,
 }
 
-/// Names of columns, the surest first: of two that are there the earlier is taken.
+/// Column names in order of confidence. If two are present, the earlier one is used.
 const COLUMN_NAMES: [(Role, &[&str]); 12] = [
     (
         Role::Key,
@@ -357,7 +358,7 @@ const COLUMN_NAMES: [(Role, &[&str]); 12] = [
     (Role::State, &["state", "status", "transaction status", "交易状态", "当前状态", "статус"]),
 ];
 
-/// Words in a column of directions.
+/// Values in a direction column.
 const CREDITS: [&str; 14] = [
     "credit",
     "cr",
@@ -391,11 +392,11 @@ const DEBITS: [&str; 14] = [
     "-",
 ];
 
-/// Words for rows that neither credit nor debit the account.
+/// Values for rows that neither credit nor debit the account.
 const NEUTRAL: [&str; 10] =
     ["", "neutral", "none", "n/a", "-", "/", "不计收支", "其他", "info", "information"];
 
-/// Parts of the names of columns with those who paid or were paid.
+/// Substrings of the names of counterparty columns.
 const COUNTERPARTY_NAMES: [&str; 24] = [
     "payee",
     "payer",
@@ -423,7 +424,7 @@ const COUNTERPARTY_NAMES: [&str; 24] = [
     "контрагент",
 ];
 
-/// Names of columns that can have none but the customer's own account.
+/// Names of columns that can only contain the customer's own account.
 const OWN_ACCOUNT: [&str; 8] = [
     "auftragskonto",
     "iban auftragskonto",
@@ -435,7 +436,7 @@ const OWN_ACCOUNT: [&str; 8] = [
     "iban/bban",
 ];
 
-/// Words for rows that moved no money.
+/// Status values for rows that moved no money.
 const NOT_EXECUTED: [&str; 13] = [
     "reverted",
     "pending",
@@ -452,7 +453,8 @@ const NOT_EXECUTED: [&str; 13] = [
     "已关闭",
 ];
 
-/// Words for rows that the bank has not booked yet; it tells them again, with another day or text, once it has.
+/// Status values for rows that the bank has not booked yet. Once booked, they are exported again with a
+/// different date or text.
 const PENDING: [&str; 22] = [
     "pending",
     "uncleared",
@@ -478,7 +480,7 @@ const PENDING: [&str; 22] = [
     "处理中",
 ];
 
-/// Words for rows that are booked, and what stands in their place before.
+/// Status values for booked rows, each with the value used before booking.
 const BOOKED: [(&str, &str); 8] = [
     ("umsatz gebucht", "Umsatz vorgemerkt"),
     ("gebucht", "Vorgemerkt"),
@@ -490,12 +492,12 @@ const BOOKED: [(&str, &str); 8] = [
     ("已记账", "未记账"),
 ];
 
-/// Every name of a column, by which a header is found.
+/// Returns all known column names, which are used to locate a header.
 pub(super) fn all_column_names() -> Vec<String> {
     COLUMN_NAMES.iter().flat_map(|(_, names)| names.iter().map(|name| (*name).to_owned())).collect()
 }
 
-/// The columns that may have this role, the surest first.
+/// Returns the columns that may have this role, most likely first.
 pub(super) fn columns(role: Role, header: &[String]) -> Vec<usize> {
     let names = COLUMN_NAMES.iter().filter(|(entry_role, _)| *entry_role == role).flat_map(|(_, names)| names.iter());
     let mut found = Vec::new();
@@ -509,12 +511,13 @@ pub(super) fn columns(role: Role, header: &[String]) -> Vec<usize> {
     found
 }
 
-/// The column that names each row's currency.
+/// Returns the column that holds each row's currency.
 pub(super) fn currency_column(header: &[String]) -> Option<usize> {
     columns(Role::Currency, header).into_iter().next()
 }
 
-/// `Betrag (EUR)`, `Gutschrift in CHF`, `Débit euros` and `Withdrawal Amt.` without their units and points.
+/// Strips units and full stops from names such as `Betrag (EUR)`, `Gutschrift in CHF`, `Débit euros` and
+/// `Withdrawal Amt.`.
 fn strip_units(name: &str) -> String {
     let name = folded(name);
     let name = name.split(['(', '[', '（']).next().unwrap_or_default();
@@ -530,23 +533,23 @@ fn strip_units(name: &str) -> String {
     words.join(" ").trim().to_owned()
 }
 
-/// Whether a column names who paid or was paid.
+/// Returns whether a column names the counterparty.
 pub(super) fn is_counterparty(name: &str) -> bool {
     let name = folded(name);
     COUNTERPARTY_NAMES.iter().any(|word| name.contains(word))
 }
 
-/// Whether a value says that a row moved nothing.
+/// Returns whether a value marks a row as neither a credit nor a debit.
 pub(super) fn is_neutral(value: &str) -> bool {
     NEUTRAL.contains(&&*folded(value))
 }
 
-/// Whether a column can have no account but the customer's.
+/// Returns whether a column can only contain the customer's own account.
 pub(super) fn is_own_account(name: &str) -> bool {
     OWN_ACCOUNT.contains(&&*folded(name))
 }
 
-/// Whether a value credits the account, or debits it.
+/// Returns whether a value marks a credit or a debit, or `None` if it marks neither.
 pub(super) fn is_credit(value: &str) -> Option<bool> {
     let value = folded(value);
     if CREDITS.contains(&&*value) {
@@ -555,17 +558,17 @@ pub(super) fn is_credit(value: &str) -> Option<bool> {
     DEBITS.contains(&&*value).then_some(false)
 }
 
-/// Whether a row in this state moved no money.
+/// Returns whether a row with this status moved no money.
 pub(super) fn is_not_executed(value: &str) -> bool {
     NOT_EXECUTED.contains(&&*folded(value))
 }
 
-/// Whether a cell says that the bank has not booked its row yet.
+/// Returns whether a cell marks its row as not yet booked.
 pub(super) fn is_pending(cell: &str) -> bool {
     PENDING.iter().any(|word| word.eq_ignore_ascii_case(cell))
 }
 
-/// What stands in rows that are not booked yet, beside a value that says that one is.
+/// Returns the pending status value that corresponds to a booked one.
 pub(super) fn pending_counterpart(value: &str) -> Option<&'static str> {
     let value = folded(value);
     BOOKED.iter().find(|(booked, _)| *booked == value).map(|(_, pending)| *pending)

@@ -1,11 +1,11 @@
-//! The columns of a mapping, found in a file's header, and the rules that go by what stands in them.
+//! Resolves a mapping's columns against a file's header, and evaluates the rules that depend on their values.
 
 use super::mapping::{Column, Mapping, Condition};
 use fen_tabular::{Table, TableRow, folded};
 use std::borrow::Cow;
 use std::io::Read;
 
-/// Where everything stands.
+/// The resolved column indexes and rules.
 pub(super) struct ColumnIndexes {
     pub(super) key: Vec<usize>,
     pub(super) date: usize,
@@ -20,7 +20,7 @@ pub(super) struct ColumnIndexes {
     pub(super) fee: Option<usize>,
 }
 
-/// Where the amount stands, and what tells its direction.
+/// The amount's column and the source of its direction.
 pub(super) enum AmountColumns {
     Signed(usize),
     BySign(usize, usize),
@@ -28,7 +28,7 @@ pub(super) enum AmountColumns {
 }
 
 impl AmountColumns {
-    /// The columns with figures.
+    /// Returns the columns that contain amounts.
     pub(super) fn columns(&self) -> Vec<usize> {
         match self {
             Self::Signed(column) | Self::BySign(column, _) => vec![*column],
@@ -37,11 +37,11 @@ impl AmountColumns {
     }
 }
 
-/// Lists of column values, the first that fits decides. Values are compared as people do, but where some of them differ
-/// only in spelling, each takes the rows that have it exactly.
+/// Rules given as lists of column values; the first match applies. Values are compared in normalised form,
+/// but if some differ only in spelling, each matches the rows that have exactly that spelling.
 pub(super) struct Rules {
     columns: Vec<usize>,
-    /// For each rule, tests of columns by their place in `columns`.
+    /// The conditions of each rule, with columns given as indexes into `columns`.
     conditions: Vec<Vec<(usize, Values)>>,
 }
 
@@ -57,7 +57,7 @@ impl Rules {
         Self { conditions: conditions.collect(), columns }
     }
 
-    /// The first rule whose columns all have one of its values.
+    /// Returns the first rule whose conditions all match the row.
     pub(super) fn first_match(&self, row: TableRow<'_>) -> Option<usize> {
         let value = |(index, column): (usize, &usize)| {
             let lists = self.conditions.iter().flatten().filter(move |(condition_index, _)| *condition_index == index);
@@ -68,7 +68,7 @@ impl Rules {
     }
 }
 
-/// What may stand in a column.
+/// The values that a condition accepts in a column.
 pub(super) struct Values {
     exact: Vec<String>,
     folded: Vec<String>,
@@ -90,14 +90,14 @@ impl Values {
     }
 }
 
-/// What stands in a cell, as it is looked for among values.
+/// A cell's content, in the form used for matching.
 pub(super) enum Value<'r> {
     Exact(&'r str),
     Folded(Cow<'r, str>),
 }
 
 impl<'r> Value<'r> {
-    /// A cell that is looked for in all of these lists.
+    /// Prepares a cell for matching against all of these lists.
     pub(super) fn of<'v>(cell: &'r str, mut lists: impl Iterator<Item = &'v Values>) -> Self {
         let is_exact = lists.any(|list| list.exact.iter().any(|candidate| candidate == cell));
         if is_exact { Self::Exact(cell) } else { Self::Folded(folded(cell)) }
@@ -105,7 +105,7 @@ impl<'r> Value<'r> {
 }
 
 impl ColumnIndexes {
-    /// Finds all columns; else says which key of the mapping names one that is not there.
+    /// Resolves all columns, or returns an error that names the mapping key whose column is missing.
     pub(super) fn find<R: Read>(mapping: &Mapping, table: &Table<R>) -> Result<Self, String> {
         let resolve =
             |key: &str, column: &Column| column_index(table, column).map_err(|message| format!("{key}: {message}"));
@@ -160,7 +160,7 @@ impl ColumnIndexes {
     }
 }
 
-/// The index of a column.
+/// Returns the index of a column.
 fn column_index<R: Read>(table: &Table<R>, column: &Column) -> Result<usize, String> {
     let width = table.header().len();
     match column {

@@ -1,12 +1,13 @@
-//! Dates as a mapping's form has them, and as spreadsheets change it without changing the day.
+//! Parses dates in a mapping's format, including the variants that spreadsheets produce for the same day.
 
 use fen_payments::rows::parse_serial_date;
 use jiff::civil::Date;
 
-/// The number of a day since 1970-01-01.
+/// Parses a date into the number of days since 1970-01-01.
 ///
-/// A time behind the date is passed over. Where the form begins with the year, as `%Y-%m-%d` does, `2025/03/04` and
-/// `2025年3月4日` can be no other day; where it does not, another sign between the parts may mean another order.
+/// A time after the date is ignored. If the format starts with the year, as `%Y-%m-%d` does, `2025/03/04` and
+/// `2025年3月4日` are unambiguous and accepted. Otherwise, a different separator may imply a different field
+/// order.
 pub(super) fn read_date(text: &str, format: &str) -> Result<u32, String> {
     let invalid = || match parse_serial_date(text) {
         Some(day) => {
@@ -23,7 +24,8 @@ pub(super) fn read_date(text: &str, format: &str) -> Result<u32, String> {
     day.ok_or_else(|| format!("{date} is before 1970-01-02, where stamps begin"))
 }
 
-/// The day as the form writes it; `None` where a time of the day stands beside it, which may tell two rows apart.
+/// Returns the date in the format's canonical spelling, or `None` if it includes a time of day, which may
+/// distinguish two rows.
 pub(super) fn canonical_date(text: &str, format: &str) -> Option<String> {
     if format.contains([' ', 'T']) {
         return None;
@@ -43,7 +45,7 @@ fn parse(text: &str, format: &str) -> Option<Date> {
     Date::strptime(&format, date).ok()
 }
 
-/// Full-width digits as plain ones and, where the year comes first, one sign between the parts.
+/// Converts full-width digits to ASCII and, if the year comes first, normalises the separators.
 fn normalise(text: &str, format: &str) -> String {
     let narrow = text.chars().map(|character| match character {
         '\u{ff01}'..='\u{ff5e}' => char::from_u32(u32::from(character) - 0xfee0).unwrap_or(character),

@@ -1,11 +1,11 @@
-//! The rows of an import gathered into days, oldest first, as they go into the books.
+//! Groups the rows of an import by day, oldest first, in posting order.
 
 use super::row::{Convention, ImportRow, Row};
 use super::spool::{Spool, SpooledRows};
 use crate::exit::Failure;
 use std::collections::{HashMap, HashSet};
 
-/// The days of an import.
+/// An iterator over the days of an import.
 pub(crate) struct Days<'s> {
     rows: SpooledRows<'s>,
     next: Option<ImportRow>,
@@ -14,14 +14,14 @@ pub(crate) struct Days<'s> {
 }
 
 impl<'s> Days<'s> {
-    /// Begins with the oldest.
+    /// Starts at the oldest day.
     pub(crate) fn new(spool: &'s Spool, convention: Convention) -> Result<Self, Failure> {
         let mut rows = spool.rows()?;
         let next = rows.next()?;
         Ok(Self { rows, next, convention, overlapping: 0 })
     }
 
-    /// The rows of the next day that has any, as the bank did them; empty at the end.
+    /// Returns the rows of the next non-empty day in the bank's posting order, or an empty list at the end.
     pub(crate) fn next_day(&mut self) -> Result<Vec<Row>, Failure> {
         let mut day: Vec<ImportRow> = Vec::new();
         while let Some(entry) =
@@ -39,20 +39,22 @@ impl<'s> Days<'s> {
         Ok(day.into_iter().flat_map(|entry| entry.rows(&self.convention)).collect())
     }
 
-    /// How many rows were left out so far, as another export of the import has them too.
+    /// Returns the number of rows dropped so far because another export in the import also contains them.
     pub(crate) fn overlapping(&self) -> u64 {
         self.overlapping
     }
 }
 
-/// A day's rows without those that stand in several exports: of equal rows as many are kept as the fullest export has.
+/// Removes a day's rows that occur in several exports. Of identical rows, it keeps the highest count found in
+/// any one export.
 fn without_overlap(day: Vec<ImportRow>) -> Vec<ImportRow> {
     if day.iter().all(|entry| Some(entry.section) == day.first().map(|first| first.section)) {
         return day;
     }
-    // For each kind of row: how many were kept, and how many the export at hand has had.
+    // For each distinct row: how many were kept, and how many the current export has contained so far.
     let mut seen = HashMap::new();
-    // A spreadsheet may have saved one of the exports. Where a row has no seconds, those of other rows tell nothing.
+    // A spreadsheet may have re-saved one of the exports. If a row has no seconds, the seconds of other rows
+    // must be ignored.
     let minute_key = |entry: &ImportRow| (entry.key.as_resaved(false), entry.account, entry.amount);
     let minutes: HashSet<_> = day.iter().filter(|entry| entry.key.has_no_seconds()).map(minute_key).collect();
     let is_new = |entry: &ImportRow| {

@@ -1,12 +1,16 @@
-//! Reads what `fen export` writes: accounts, transfers and loans of one ledger into new books, without a mapping.
+//! Imports the output of `fen export` into a new ledger, without a mapping: the accounts, transfers and loans
+//! of one ledger.
 //!
-//! Everything is done again in its order ([`replay`]), so every record keeps its id, its day and its stamp, reservations lapse when
-//! they would have, and loans have their schedules. At the end the new books are held against what was exported.
+//! Everything is replayed in order ([`replay`]), so every record keeps its id, date and timestamp,
+//! reservations expire at their original time, and loans keep their schedules. Finally the new ledger is
+//! compared with the export.
 //!
-//! Without the file of loans, these come as money: postings of loans are plain transfers between the same accounts.
+//! Without the loans file, only the loans' money is imported: their postings become plain transfers between
+//! the same accounts.
 //!
-//! **Limits.** The exports of one ledger in a directory, whole, into books that have nothing younger. Payment files and standing
-//! instructions stay behind. A cluster takes accounts and transfers; a reservation is open there until it is posted or voided.
+//! **Limits.** The source must be the complete export of one embedded ledger, and the target must have no
+//! newer records. Payment files and standing instructions are not imported. A cluster only accepts accounts
+//! and transfers, and reservations stay open there until they are posted or voided.
 
 mod commands;
 mod replay;
@@ -25,21 +29,21 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Records that were refused, named before the rest is only counted.
+/// The number of rejected records that are listed. The rest are only counted.
 const LISTED_MAX: usize = 20;
 
-/// What a file has.
+/// The kind of data in an export file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum ExportKind {
     /// Accounts.
     Accounts,
-    /// Records of the journal.
+    /// Journal records.
     Transfers,
-    /// Loans, and what made them so.
+    /// Loans and the commands that shaped them.
     Loans,
 }
 
-/// What `fen export` wrote into a file; `None` where the file is another's.
+/// Detects which kind of `fen export` output a file contains. Returns `None` for any other file.
 pub(super) fn detect_kind(path: &Path) -> Result<Option<ExportKind>, Failure> {
     if is_loans_export(path)? {
         return Ok(Some(ExportKind::Loans));
@@ -53,7 +57,7 @@ pub(super) fn detect_kind(path: &Path) -> Result<Option<ExportKind>, Failure> {
     })
 }
 
-/// What became of the records.
+/// The outcome of an import.
 #[derive(Default)]
 struct ImportSummary {
     accounts: u64,
@@ -86,7 +90,7 @@ impl ImportSummary {
     }
 }
 
-/// The time at which things are done again.
+/// A clock that is set to the original time of each replayed record.
 #[derive(Default, Debug)]
 struct ReplayClock(AtomicU64);
 
@@ -102,7 +106,7 @@ impl Clock for ReplayClock {
     }
 }
 
-/// Imports exports into a directory, or without one into books that are gone afterwards.
+/// Imports exports into a directory or, without one, into a temporary ledger as a dry run.
 pub(super) fn run(files: &[(ExportKind, PathBuf)], data: Option<&Path>, json: bool) -> Result<Exit, Failure> {
     let scratch = tempfile::tempdir()
         .map_err(|error| Failure::unreachable(format!("no place for a rehearsal: {error}")))?;

@@ -1,7 +1,8 @@
-//! `fen import --guess`: proposes a mapping for a bank's export, and shows the first rows as it understands them.
+//! `fen import --guess`: proposes a mapping for a bank's export, and shows how it interprets the first rows.
 //!
-//! Columns are told by their names in the languages of `words`, and what they mean by what stands in them. Where two
-//! readings are possible the mapping has a line that says so, and a person decides: it is a proposal, and posts nothing.
+//! Columns are recognised by their names in the languages of `words`, and their format by their values. Where
+//! the file is ambiguous, the mapping has a comment for the user to resolve. The command only proposes and
+//! posts nothing.
 
 mod draft;
 
@@ -17,11 +18,11 @@ use std::fmt::Write as _;
 use std::io::{IsTerminal as _, Write as _};
 use std::path::Path;
 
-/// Rows that are shown.
+/// The number of rows in the preview.
 const PREVIEW_ROWS: usize = 5;
 
-/// Runs the command: prints the mapping and, on a terminal, asks whether to keep it beside the file. `named` is what people call the file,
-/// which may be the copy of a pipe.
+/// Runs the command: prints the mapping and, on a terminal, offers to save it next to the file.
+/// `display_path` is the file's display name, since `file` may be a temporary copy of a pipe.
 pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, Failure> {
     let is_interactive = !json && std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
     let mut draft = MappingDraft::infer(file, display_path)?;
@@ -30,7 +31,7 @@ pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, 
     }
     let text = draft.mapping();
     let unknown = draft.ledger_is_unknown();
-    // What the rows mean does not hang on the currency.
+    // The interpretation of the rows does not depend on the currency.
     let readable = if unknown { text.replacen("\nnumber = 0 ", "\nnumber = 1 ", 1) } else { text.clone() };
     let (rows, preview_warnings) = preview(file, &readable);
     let currency = unknown.then(|| "the file names no currency: state its number under [ledger]".to_owned());
@@ -48,7 +49,8 @@ pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, 
     Ok(if warnings.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
-/// The first rows as the mapping reads them, and what a person should look at, or what keeps it from reading the file.
+/// Returns the first rows as the mapping reads them, together with warnings or the error that prevents
+/// reading the file.
 fn preview(file: &Path, text: &str) -> (Vec<[String; 5]>, Vec<String>) {
     let read = || -> Result<_, Failure> {
         let mapping = Mapping::read(Path::new("the proposed mapping"), text)?;
@@ -116,7 +118,7 @@ fn prompt(question: &str) -> Result<String, Failure> {
     Ok(input.trim().to_owned())
 }
 
-/// Writes the mapping beside the file if the user wants it, and never over another.
+/// Saves the mapping next to the file if the user confirms. Never overwrites an existing file.
 fn offer_to_save(file: &Path, text: &str) -> Result<(), Failure> {
     let path = file.with_extension("toml");
     let input = prompt(&format!("Keep this mapping as {}? [y/N] ", path.display()))?;

@@ -1,11 +1,14 @@
-//! The text that names a row or an account for ever, however its file was saved, and those that named it before.
+//! The stable key of a row or account, independent of how its file was saved, and the legacy keys that
+//! identified it before.
 //!
-//! Ids are made of that text. So that a statement which a spreadsheet has saved again finds its rows in the books, what such a program
-//! writes in another way has one form ([`spelling`]). What is in the books under an id of an earlier release is found by the texts that it
-//! took: those of the file as they stood there, those in the forms of that release, and those that came of reading UTF-8 as ISO 8859-1.
+//! Ids are derived from the key. Values that spreadsheets reformat are normalised ([`spelling`]), so that a
+//! statement re-saved by one still matches its rows in the ledger. Records imported by an earlier release are
+//! found through the keys that it used: the file's raw text, that release's normal form, and the result of
+//! reading UTF-8 as ISO 8859-1.
 //!
-//! What a spreadsheet takes away cannot have one form, since it may tell two rows apart. A key keeps it as the file has it, and one that is
-//! not in the books is looked for without it, and with it: zeros in front of a number ([`Padding`]), zeros behind its point, seconds.
+//! Data that a spreadsheet drops cannot be normalised, because it may distinguish two rows: leading zeros
+//! ([`Padding`]), trailing decimal zeros and seconds. A key keeps it as in the file, and a key that is not in
+//! the ledger is looked up both with and without it.
 
 mod spelling;
 
@@ -17,17 +20,18 @@ use jiff::civil::Date;
 use spelling::{other_decimals, normalize_cell, normalize_time};
 use std::borrow::Cow;
 
-/// Between the texts of [`Key::others`]; no bank prints it.
+/// The separator between the keys in [`Key::alternatives`]. No bank uses this character.
 const TEXT_SEPARATOR: char = '\u{1e}';
 
-/// What names a row.
+/// The key that identifies a row.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Key {
-    /// The cells of the key columns, with [`KEY_SEPARATOR`] between them.
+    /// The cells of the key columns, joined by [`KEY_SEPARATOR`].
     pub(crate) text: Box<str>,
-    /// The same as they stand in the file, where that differs.
+    /// The raw text in the file, if it differs.
     pub(crate) raw: Option<Box<str>>,
-    /// Further texts that may have named it, with a sign between them: that of release 0.2.0, and others for zeros behind a point.
+    /// Alternative keys, joined by a separator: that of release 0.2.0, and variants with different trailing
+    /// decimal zeros.
     pub(crate) alternatives: Box<str>,
 }
 
@@ -44,26 +48,26 @@ impl From<String> for Key {
 }
 
 impl Key {
-    /// As it stands in the file.
+    /// Returns the raw text in the file.
     pub(crate) fn raw_text(&self) -> &str {
         self.raw.as_deref().unwrap_or(&self.text)
     }
 
-    /// What earlier releases may have named the row by.
+    /// Returns the keys that earlier releases may have used for the row.
     pub(crate) fn legacy_keys(&self) -> Vec<String> {
         let mut legacy = legacy(self.raw_text());
         legacy.retain(|text| **text != *self.text);
         legacy
     }
 
-    /// What names it where its file was saved in between, without zeros or with others.
+    /// Returns the keys that the row has if re-saving its file removed or changed zeros.
     pub(crate) fn resaved_variants(&self) -> Vec<String> {
         let mut variants = self.variants();
         variants.retain(|text| **text != *self.text);
         variants
     }
 
-    /// Its text, others in its place, and each of these without the zeros in front of its numbers.
+    /// Returns the key and its alternatives, each also without leading zeros.
     fn variants(&self) -> Vec<String> {
         let alternatives = self.alternatives.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
         let mut variants: Vec<String> = std::iter::once(&*self.text).chain(alternatives).map(str::to_owned).collect();
@@ -73,7 +77,8 @@ impl Key {
         variants
     }
 
-    /// The texts that name it where one of its times has lost its seconds, or had some: spreadsheets show none behind a day.
+    /// Returns the variants in which a time has lost or gained seconds. Spreadsheets omit the seconds after a
+    /// date.
     pub(crate) fn seconds_variants(&self) -> Vec<String> {
         if timed_cell(&self.text).is_none() {
             return Vec::new();
@@ -81,17 +86,17 @@ impl Key {
         self.variants().iter().flat_map(|text| seconds_variants(text)).collect()
     }
 
-    /// Whether one of its times has seconds.
+    /// Returns whether the key has a time with seconds.
     pub(crate) fn has_seconds(&self) -> bool {
         timed_cell(&self.text).is_some_and(|(_, has_seconds)| has_seconds)
     }
 
-    /// Whether one has none, which it may have lost.
+    /// Returns whether the key has a time without seconds, which may have been dropped.
     pub(crate) fn has_no_seconds(&self) -> bool {
         timed_cell(&self.text).is_some_and(|(_, has_seconds)| !has_seconds)
     }
 
-    /// What is left of it when a spreadsheet has saved it, with seconds or without.
+    /// Returns the key as a spreadsheet would save it, with or without seconds.
     pub(crate) fn as_resaved(&self, with_seconds: bool) -> Box<str> {
         let text = bare(&self.text).unwrap_or_else(|| self.text.to_string());
         let cells = text.split(KEY_SEPARATOR).map(|cell| {
@@ -103,7 +108,7 @@ impl Key {
     }
 }
 
-/// A key without the zeros in front of its numbers; `None` where there are none.
+/// Strips leading zeros from a key's numbers. Returns `None` if there are none.
 fn bare(text: &str) -> Option<String> {
     if !text.split(KEY_SEPARATOR).any(|cell| strip_leading_zeros(cell).is_some()) {
         return None;
@@ -112,7 +117,7 @@ fn bare(text: &str) -> Option<String> {
     Some(cells.collect::<Vec<_>>().join(&KEY_SEPARATOR.to_string()))
 }
 
-/// The first cell of a key that ends with a time, and whether that has seconds.
+/// Returns the first cell of a key that ends with a time, and whether that time has seconds.
 fn timed_cell(text: &str) -> Option<(usize, bool)> {
     text.split(KEY_SEPARATOR).enumerate().find_map(|(index, cell)| {
         let time = cell.rsplit(' ').next().unwrap_or_default();
@@ -121,7 +126,7 @@ fn timed_cell(text: &str) -> Option<(usize, bool)> {
     })
 }
 
-/// A key whose time has seconds without them; one whose time has none with any.
+/// Returns the key without its seconds or, if it has none, with every possible value of them.
 fn seconds_variants(text: &str) -> Vec<String> {
     let Some((index, has_seconds)) = timed_cell(text) else { return Vec::new() };
     let cells: Vec<&str> = text.split(KEY_SEPARATOR).collect();
@@ -138,13 +143,14 @@ fn seconds_variants(text: &str) -> Vec<String> {
 }
 
 impl Key {
-    /// Whether it has numbers without zeros in front, which they may have had.
+    /// Returns whether the key has numbers without leading zeros, which may have been dropped.
     pub(crate) fn has_unpadded_numbers(&self) -> bool {
         let is_unpadded = |cell: &str| padded(cell, DIGITS_MAX).is_some() && strip_leading_zeros(cell).is_none();
         self.text.split(KEY_SEPARATOR).any(is_unpadded)
     }
 
-    /// With zeros in front of some of its numbers; nothing where a number has as many digits already.
+    /// Returns the key's variants with the given zero padding, or none if a number already has that many
+    /// digits.
     pub(crate) fn padded(&self, padding: &Padding) -> Vec<String> {
         let alternatives = self.alternatives.split(TEXT_SEPARATOR).filter(|text| !text.is_empty());
         let variants = std::iter::once(&*self.text).chain(alternatives).filter_map(|text| padded_key(text, padding));
@@ -155,7 +161,7 @@ impl Key {
         variants.flat_map(with_seconds).collect()
     }
 
-    /// Every way in which zeros may have stood in front of its numbers: of one of them, and where `pairs` are asked for of two.
+    /// Returns every possible zero padding of one of the key's numbers and, with `pairs`, of two.
     pub(crate) fn paddings(&self, pairs: bool) -> Vec<Padding> {
         let lengths: Vec<(usize, usize)> = self
             .text
@@ -188,14 +194,14 @@ fn padded_key(text: &str, padding: &Padding) -> Option<String> {
     Some(cells.join(&KEY_SEPARATOR.to_string()))
 }
 
-/// The most digits that a bank's own number has.
+/// The maximum number of digits in a bank's reference number.
 const DIGITS_MAX: usize = 24;
 
-/// To how many digits zeros fill some cells of a key.
+/// The widths to which some cells of a key are padded with zeros.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Padding(Vec<(usize, usize)>);
 
-/// The texts that earlier releases made of one that stands in a file; the text itself is the first.
+/// Returns the keys that earlier releases derived from a raw text, starting with the text itself.
 pub(crate) fn legacy(raw: &str) -> Vec<String> {
     let mut texts = vec![raw.to_owned()];
     if !raw.is_ascii() {
@@ -212,7 +218,7 @@ pub(crate) fn legacy(raw: &str) -> Vec<String> {
     texts
 }
 
-/// The letter that ISO 8859-1 has in the place of one of Windows-1252.
+/// Returns the ISO 8859-1 character with the same code as a Windows-1252 character.
 fn latin_1(character: char) -> Option<char> {
     const WINDOWS: [char; 32] = [
         '€', '\u{81}', '‚', 'ƒ', '„', '…', '†', '‡', 'ˆ', '‰', 'Š', '‹', 'Œ', '\u{8d}', 'Ž', '\u{8f}',
@@ -222,22 +228,22 @@ fn latin_1(character: char) -> Option<char> {
     char::from_u32(0x80 + u32::try_from(index).ok()?)
 }
 
-/// Where the key stands in a row, and what its cells are.
+/// The columns of a row's key and their formats.
 pub(super) struct KeyFormat {
     /// The columns of the key.
     pub(super) columns: Vec<usize>,
-    /// Where the day stands, and its form.
+    /// The date column and its format.
     pub(super) date: (usize, String),
-    /// Columns with amounts.
+    /// The amount columns.
     pub(super) amounts: Vec<usize>,
-    /// How the file writes them.
+    /// The amount format of the file.
     pub(super) input_format: AmountFormat,
-    /// How the mapping writes them, whatever the file does.
+    /// The amount format of the mapping, which is independent of the file's.
     pub(super) output_format: AmountFormat,
 }
 
 impl KeyFormat {
-    /// The key of a row of this day, counted from 1970-01-01.
+    /// Builds the key of a row. `day` is its date in days since 1970-01-01.
     pub(super) fn key(&self, row: TableRow<'_>, day: u32) -> Key {
         let row_date = Date::constant(1970, 1, 1).checked_add(i64::from(day).days()).unwrap_or(Date::MAX);
         let cells: Vec<KeyCell<'_>> =
@@ -269,7 +275,7 @@ impl KeyFormat {
         KeyCell { raw, zeros: other_decimals(&normalized), normalized, legacy }
     }
 
-    /// The row's day with the time behind it, and how release 0.2.0 wrote them, where that is otherwise.
+    /// Returns the row's normalised date and time, and their form in release 0.2.0 if that differs.
     fn day<'r>(&self, cell: &'r str) -> (Cow<'r, str>, Option<String>) {
         if let Some(day) = canonical_date(cell, &self.date.1) {
             return (Cow::Owned(day), None);
@@ -288,13 +294,13 @@ impl KeyFormat {
 
 /// A cell of a key.
 struct KeyCell<'r> {
-    /// As it stands in the file.
+    /// The raw text in the file.
     raw: &'r str,
-    /// In the form that all its spellings share.
+    /// The normalised form.
     normalized: Cow<'r, str>,
-    /// In that of release 0.2.0, where it was another.
+    /// The normalised form of release 0.2.0, if it differs.
     legacy: Option<String>,
-    /// With other zeros behind its point.
+    /// The variant with different trailing decimal zeros.
     zeros: Option<String>,
 }
 
@@ -312,7 +318,7 @@ impl KeyCell<'_> {
     }
 }
 
-/// A key whose cells have another form, where any has one.
+/// Builds the key from an alternative form of its cells, if any cell has one.
 fn join_variant<'r>(
     cells: &[KeyCell<'r>],
     form: for<'c> fn(&'c KeyCell<'r>) -> Option<&'c str>,

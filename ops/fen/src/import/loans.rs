@@ -1,13 +1,15 @@
-//! Loans of another system into the books, with the schedule that they run on and what is behind.
+//! Migrates loans from another system into the ledger, with their schedules and arrears.
 //!
-//! Each is paid out anew on its own day, and what was paid on it is repaid on its due days, the oldest first, until it is
-//! used up: what is left unpaid is past due since its day. The customer's account does not change by it: an account of the
-//! bank's own takes the principal over and pays the repayments.
+//! Each loan is disbursed again on its original date. The amount already paid is then applied to its due
+//! dates, oldest first, until it is used up; any unpaid instalment is past due from its due date. The
+//! customer's account balance does not change: one of the bank's own accounts absorbs the principal and funds
+//! the repayments.
 //!
-//! **Invariants.** Events have ids made of the loan's key, so an import can be repeated. Nothing is paid in for a loan that was
-//! refused.
+//! **Invariants.** Event ids are derived from the loan's key, so an import is idempotent. No repayment is
+//! posted for a loan that was rejected.
 //!
-//! **Limits.** The product is in the books already, and states the terms that no column has. Loans with a single draw.
+//! **Limits.** The product must already exist in the ledger, and supplies the terms that no column provides.
+//! Only loans with a single draw are supported.
 
 mod mapping;
 
@@ -26,13 +28,13 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use uuid::Uuid;
 
-/// Loans of one command.
+/// Maximum number of loans per command.
 const LOANS_MAX: usize = 500;
 
-/// Loans that were refused, named before the rest is only counted.
+/// Maximum number of rejected loans listed individually. The rest are only counted.
 const LISTED_MAX: usize = 20;
 
-/// A loan as its row has it.
+/// A loan as read from its row.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct Loan {
     line: u64,
@@ -45,7 +47,7 @@ struct Loan {
     terms: Vec<(&'static str, String)>,
 }
 
-/// What became of the loans.
+/// The outcome of a loan import.
 #[derive(Default)]
 struct LoanImportSummary {
     loans: u64,
@@ -54,15 +56,15 @@ struct LoanImportSummary {
     rejected_count: u64,
 }
 
-/// A loan that was refused, and why.
+/// A rejected loan and the reason.
 struct RejectedLoan {
-    /// Its line, its number, and at which step.
+    /// The loan's line, its number, and the step that failed.
     loan: String,
     status: String,
 }
 
 impl RejectedLoan {
-    /// As programs read it.
+    /// Formats the rejection for machine-readable output.
     fn to_code(&self) -> String {
         format!("{}{}", self.loan, self.status)
     }
@@ -98,7 +100,7 @@ impl LoanImportSummary {
     }
 }
 
-/// Reads all loans, then takes them into the books.
+/// Reads all loans, then imports them into the ledger.
 pub(super) fn run(
     files: &[PathBuf],
     mapping: &LoanMapping,
@@ -136,7 +138,7 @@ pub(super) fn run(
     Ok(if *rejected_count == 0 { Exit::Done } else { Exit::Rejected })
 }
 
-/// All loans of a file; any that cannot be read refuses it.
+/// Reads all loans in a file. One invalid row rejects the entire file.
 fn read(path: &Path, mapping: &LoanMapping) -> Result<Vec<Loan>, Failure> {
     let rejected_file = |message: String| Failure::rejected(format!("{}: {message}", path.display()));
     let file = File::open(path)
@@ -212,7 +214,7 @@ fn loan(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnIndexes) -> Re
     })
 }
 
-/// Loans on their way into the books.
+/// A loan import in progress.
 struct LoanMigration<'a> {
     books: &'a ImportTarget,
     mapping: &'a LoanMapping,
@@ -220,7 +222,7 @@ struct LoanMigration<'a> {
 }
 
 impl LoanMigration<'_> {
-    /// The id of an event of a loan.
+    /// Derives the id of one of a loan's events.
     fn event_id(&self, loan: &Loan, event_name: &str) -> String {
         let name = format!("{event_name}\u{1f}{}", loan.id);
         Uuid::new_v5(&self.mapping.namespace(), name.as_bytes()).as_u128().to_string()
@@ -230,7 +232,7 @@ impl LoanMigration<'_> {
         super::posting::contra_id(self.mapping.ledger, self.mapping.contra.number).to_string()
     }
 
-    /// Books without a business date begin on the day behind the one that the file is of.
+    /// Checks the business date. A ledger that has none starts on the day after the file's as-of date.
     fn ensure_business_date(&self) -> Result<(), Failure> {
         let as_of = &self.mapping.as_of;
         match self.books.business_date()? {
@@ -279,7 +281,7 @@ impl LoanMigration<'_> {
         self.repay(&accepted, &contra)
     }
 
-    /// The customer had the money long ago.
+    /// Moves the disbursed principal to the contra account, since the customer received it long ago.
     fn absorb_principal(&mut self, loans: &[&Loan], contra: &str) -> Result<(), Failure> {
         let events = loans.iter().map(|loan| {
             json!({"id": self.event_id(loan, "principal"), "debit_account_id": loan.account.to_string(),
@@ -292,7 +294,7 @@ impl LoanMigration<'_> {
         Ok(())
     }
 
-    /// Pays what was paid on the due days, the oldest first.
+    /// Posts the amounts already paid on their due dates, oldest first.
     fn repay(&mut self, loans: &[&Loan], contra: &str) -> Result<(), Failure> {
         let ids: Vec<String> = loans.iter().map(|loan| loan.id.to_string()).collect();
         let found = self.books.execute(&json!({"op": "lookup_loans", "ids": ids}))?;
@@ -325,21 +327,21 @@ impl LoanMigration<'_> {
     }
 }
 
-/// The sum of an object's parts in minor units: principal, interest and fees, and penalties where they count.
+/// Sums an object's components in minor units: principal, interest and fees, and optionally penalties.
 fn sum(parts: &Value, with_penalties: bool) -> i128 {
     let parts = parts.as_object().into_iter().flatten();
     let included = parts.filter(|(name, _)| with_penalties || name.as_str() != "penalties");
     included.filter_map(|(_, part)| part.as_str()?.parse::<i128>().ok()).sum()
 }
 
-/// What the books have as paid on a loan.
+/// Returns the amount that the ledger already records as paid on a loan.
 fn paid_before(loan: &Value) -> i128 {
     let overpaid = loan["overpaid"].as_str().and_then(|amount| amount.parse::<i128>().ok());
     sum(&loan["paid"], true) + overpaid.unwrap_or_default()
 }
 
-/// What is still to be paid in of what was paid, on the due days that it was for; what is more than was due by then is of
-/// the day of the file. Penalties do not count: what is paid in here was paid in time.
+/// Returns the repayments still to be posted, each on the due date that it covers. Any excess over what was
+/// due is dated on the file's as-of date. Penalties are excluded, because these payments were made on time.
 fn payments(loan: &Value, paid: i128, as_of: &str) -> Vec<(String, i128)> {
     let mut remaining = paid - paid_before(loan);
     let mut payments: Vec<(String, i128)> = Vec::new();

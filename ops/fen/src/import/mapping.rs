@@ -1,7 +1,7 @@
-//! The mapping file: what a bank's CSV looks like and what its columns mean, in TOML.
+//! The TOML mapping file, which describes the format of a bank's CSV and the meaning of its columns.
 //!
-//! Every key that is not known is refused, so a misspelt rule is never silently without effect.
-//! A mapping holds no code: rules are lists of column values, the first that fits decides.
+//! Unknown keys are rejected, so a misspelt rule is never silently ignored. A mapping contains no code: rules
+//! are lists of column values, and the first match applies.
 
 use crate::exit::Failure;
 use fen_tabular::{TextEncoding, from_toml};
@@ -10,94 +10,95 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use uuid::Uuid;
 
-/// A mapping as it is written. The example that comes with Fen, `ops/examples/berka.toml`, has each key explained.
+/// A mapping as written in the file. The bundled example, `ops/examples/berka.toml`, explains every key.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Mapping {
-    /// What a row is.
+    /// The kind of record that each row represents.
     #[serde(default)]
     pub(crate) records: ImportedKind,
-    /// Ids of transfers are derived from this and the row's key; a UUID, or any text of the bank's own.
+    /// A UUID, or any text chosen by the bank. Transfer ids are derived from it and the row's key.
     pub(crate) namespace: String,
-    /// The columns that together name a row for ever.
+    /// The columns that together identify a row permanently.
     pub(crate) key: Vec<Column>,
-    /// How the rows of one account follow each other within a day.
+    /// The order of one account's rows within a day.
     #[serde(default)]
     pub(crate) order: RowOrder,
-    /// The file's outer form.
+    /// The file format.
     #[serde(default)]
     pub(crate) file: FileFormat,
-    /// Currency.
+    /// The currency.
     pub(crate) ledger: LedgerRule,
-    /// The day of a row.
+    /// The date of a row.
     pub(crate) date: DateRule,
-    /// How much, and in which direction; for transfers.
+    /// The amount and its direction, for transfers.
     pub(crate) amount: Option<AmountRule>,
     /// The customer's account.
     pub(crate) account: AccountRule,
-    /// The bank's own accounts: on the other side of transfers; with a list of accounts, opened before it.
+    /// The bank's own accounts. They are the other side of transfers, or are opened before a list of
+    /// accounts.
     #[serde(default)]
     pub(crate) contra: Vec<ContraRule>,
-    /// The reason of the transfer; for accounts, the account's code where it is not the same for all.
+    /// The transfer's reason code. For accounts, the account's code, if it is not the same for all.
     #[serde(default)]
     pub(crate) code: Vec<CodeRule>,
-    /// What is kept beside the transfer for look-ups.
+    /// Values stored with the transfer for lookups.
     #[serde(default)]
     pub(crate) user_data: UserDataRule,
-    /// The balance that the source printed after the row.
+    /// The running balance that the source printed after the row.
     pub(crate) balance: Option<BalanceRule>,
-    /// What the bank took for the row, in a column of its own.
+    /// The bank's fee for the row, in a separate column.
     pub(crate) fee: Option<FeeRule>,
-    /// Rows that moved no money: reverted, declined, still pending.
+    /// Rows that moved no money: reversed, declined or still pending.
     #[serde(default)]
     pub(crate) skip: Vec<SkipRule>,
-    /// Whether rows with the same key are several payments.
+    /// Whether rows with the same key are separate payments.
     pub(crate) equal_rows: Option<EqualRows>,
 }
 
-/// What the bank took for a row: a transfer of its own, which debits the account.
+/// The bank's fee for a row, posted as a separate transfer that debits the account.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct FeeRule {
-    /// Where it stands; empty and 0 are none.
+    /// The fee's column. An empty cell or 0 means no fee.
     pub(crate) column: Column,
-    /// The name of the `[[contra]]` rule that it goes to; the row's own where none is stated.
+    /// The name of the `[[contra]]` rule that receives the fee. Defaults to the row's own.
     pub(crate) contra: Option<String>,
-    /// Its code; the row's own where none is stated.
+    /// The fee's code. Defaults to the row's own.
     pub(crate) code: Option<u16>,
 }
 
-/// Rows that are passed over.
+/// A rule for rows to skip.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SkipRule {
-    /// Column values that such a row has.
+    /// The column values that such a row has.
     pub(crate) when: Condition,
 }
 
-/// Whether rows with the same key are several payments.
+/// Whether rows with the same key are separate payments.
 #[derive(Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum EqualRows {
-    /// Two coffees on one day: the first, the second.
+    /// They are separate payments, such as two coffees on one day.
     #[serde(rename = "are several payments")]
     Several,
-    /// A number of the bank's own came twice: the second row is left out and named.
+    /// They are duplicates of one bank reference. The second row is omitted and reported.
     #[serde(rename = "are one payment")]
     One,
 }
 
-/// What a minus means beside a word or a column that tells the direction.
+/// The meaning of a minus sign when a word or a column already gives the direction.
 #[derive(Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum MinusMeaning {
-    /// The same again: a withdrawal is printed as -400.00 in the column of debits.
+    /// It repeats the direction: a withdrawal is printed as -400.00 in the debit column.
     #[serde(rename = "repeats the direction")]
     Repeats,
-    /// The contrary: -400.00 in the column of debits gives money back.
+    /// It reverses the direction: -400.00 in the debit column is a refund.
     #[serde(rename = "reverses the row")]
     Reverses,
 }
 
-/// What a row is.
+/// The kind of record that each row represents.
 #[derive(Deserialize, Clone, Copy, Default, PartialEq, Eq, Debug)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum ImportedKind {
@@ -108,13 +109,13 @@ pub(crate) enum ImportedKind {
     Accounts,
 }
 
-/// A column, by its name in the header or by its number, counted from 1.
+/// A column, identified by its header name or its 1-based number.
 #[derive(Deserialize, Clone, PartialEq, Eq, Debug)]
 #[serde(untagged)]
 pub(crate) enum Column {
-    /// Counted from 1.
+    /// The 1-based column number.
     Number(usize),
-    /// As in the header.
+    /// The name in the header.
     Name(String),
 }
 
@@ -127,29 +128,29 @@ impl std::fmt::Display for Column {
     }
 }
 
-/// How the rows of one account follow each other within a day.
+/// The order of one account's rows within a day.
 #[derive(Deserialize, Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) enum RowOrder {
-    /// As they stand in the file.
+    /// File order.
     #[default]
     #[serde(rename = "as in the file")]
     AsInTheFile,
-    /// In the order that keeps the printed balance running.
+    /// The order that is consistent with the printed running balance.
     #[serde(rename = "by running balance")]
     ByRunningBalance,
 }
 
-/// The file's outer form; what is not stated is told from the file.
+/// The file format. Anything not specified is detected from the file.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct FileFormat {
-    /// Between columns; one character.
+    /// The column delimiter, one character.
     pub(crate) delimiter: Option<char>,
-    /// Around texts; one character.
+    /// The quote character.
     pub(crate) quote: char,
-    /// How bytes are letters, by any name that the encoding has.
+    /// The text encoding, under any of its labels.
     pub(crate) encoding: Option<String>,
-    /// Whether the first line names the columns.
+    /// Whether the first line contains the column names.
     pub(crate) header: bool,
 }
 
@@ -160,65 +161,66 @@ impl Default for FileFormat {
 }
 
 impl FileFormat {
-    /// The encoding that is stated.
+    /// Returns the specified encoding, if any.
     pub(crate) fn encoding(&self) -> Option<TextEncoding> {
         self.encoding.as_deref().and_then(TextEncoding::from_label)
     }
 }
 
-/// Which ledger a row belongs to: one for the whole file, or by the values of a column.
+/// The ledger of a row: either fixed for the entire file or selected by the values of a column.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LedgerRule {
     /// The ISO 4217 number of the file's only currency.
     pub(crate) number: Option<u32>,
-    /// Where the row's currency stands.
+    /// The column that contains the row's currency.
     pub(crate) column: Option<Column>,
-    /// What stands there, and its ISO 4217 number.
+    /// The ISO 4217 number for each value of that column.
     #[serde(default)]
     pub(crate) values: BTreeMap<String, u32>,
 }
 
-/// The day of a row.
+/// The date of a row.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct DateRule {
-    /// Where it stands.
+    /// The date column.
     pub(crate) column: Column,
-    /// As in `strftime`: `%Y-%m-%d`, `%d.%m.%Y`, `%y%m%d` (69-99 are of the last century).
+    /// The format, as in `strftime`: `%Y-%m-%d`, `%d.%m.%Y`, `%y%m%d` (69-99 are in the last century).
     pub(crate) format: String,
 }
 
-/// How figures are written, and which way they move.
+/// The format and direction of amounts.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AmountRule {
-    /// Where the amount stands.
+    /// The amount column.
     pub(crate) column: Option<Column>,
-    /// Instead of `column`: where amounts stand that credit the account.
+    /// Instead of `column`: the column of amounts that credit the account.
     pub(crate) credit_column: Option<Column>,
-    /// Instead of `column`: where amounts stand that debit the account.
+    /// Instead of `column`: the column of amounts that debit the account.
     pub(crate) debit_column: Option<Column>,
-    /// How many digits of the minor unit there are.
+    /// The number of decimal places of the minor unit.
     pub(crate) decimals: u8,
-    /// `.` or `,`; told from the file where it is not stated.
+    /// The decimal separator, `.` or `,`. Detected from the file if not specified.
     pub(crate) decimal: Option<char>,
-    /// What may stand between thousands.
+    /// The optional thousands separator.
     pub(crate) thousands: Option<char>,
-    /// Whether CR and DR beside an amount tell its direction.
+    /// Whether CR and DR next to an amount give its direction.
     #[serde(default)]
     pub(crate) marks: bool,
-    /// What a minus means where a word or a column tells the direction; told from the file where it is not stated.
+    /// The meaning of a minus sign when a word or a column gives the direction. Detected from the file if not
+    /// specified.
     pub(crate) minus: Option<MinusMeaning>,
-    /// Which way, where the amount does not say it by its own sign.
+    /// The direction, for amounts that have no sign of their own.
     pub(crate) sign: Option<SignRule>,
 }
 
-/// Which way an amount moves, by the values of a column.
+/// The direction of an amount, selected by the values of a column.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SignRule {
-    /// Where to look.
+    /// The column that gives the direction.
     pub(crate) column: Column,
     /// Values that credit the account.
     pub(crate) credit: Vec<String>,
@@ -230,94 +232,95 @@ pub(crate) struct SignRule {
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct AccountRule {
-    /// Where its name stands.
+    /// The column that contains the account's name.
     pub(crate) column: Option<Column>,
-    /// Its name, where all rows of the file are of one account and no column says so.
+    /// The account's name, if all rows belong to one account and no column identifies it.
     pub(crate) name: Option<String>,
-    /// How its name becomes an id; derived where it is not stated, unless the name looks like a number that was spelt anew.
+    /// How the name is converted to an id. Defaults to a derived id, unless the name looks like a reformatted
+    /// number.
     pub(crate) id: Option<AccountNaming>,
-    /// Its code in the bank's chart.
+    /// The account's code in the chart of accounts.
     pub(crate) code: u16,
-    /// Account flags, by their names in `fen exec`; none lets the balance be negative.
+    /// Account flags, under their names in `fen exec`. Without any, the balance may be negative.
     #[serde(default)]
     pub(crate) flags: Vec<String>,
 }
 
-/// How an account's name becomes an id.
+/// How an account's name is converted to an id.
 #[derive(Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum AccountNaming {
-    /// It is a number, and the id.
+    /// The name is a number and is used as the id.
     Number,
-    /// The id is derived from it and the namespace.
+    /// The id is derived from the name and the namespace.
     Derived,
 }
 
-/// One of the bank's own accounts, and the rows whose other side it is.
+/// One of the bank's own accounts, and the rows for which it is the other side.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ContraRule {
-    /// For people.
+    /// A human-readable name.
     pub(crate) name: String,
-    /// Its number among the bank's own accounts of the ledger.
+    /// The account's number among the bank's own accounts in the ledger.
     pub(crate) number: u32,
-    /// Its code in the bank's chart.
+    /// The account's code in the chart of accounts.
     pub(crate) code: u16,
-    /// Column values that it takes; empty takes every row.
+    /// The column values that the rule matches. Empty matches every row.
     #[serde(default)]
     pub(crate) when: Condition,
 }
 
-/// A reason, and the rows that have it.
+/// A reason code and the rows to which it applies.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct CodeRule {
     /// The transfer's code.
     pub(crate) number: u16,
-    /// Column values that it takes; empty takes every row.
+    /// The column values that the rule matches. Empty matches every row.
     #[serde(default)]
     pub(crate) when: Condition,
 }
 
-/// For each column named, the values of which one must stand there.
+/// A row condition: each listed column must contain one of the given values.
 pub(crate) type Condition = BTreeMap<String, Vec<String>>;
 
-/// What is kept beside the transfer for look-ups.
+/// Values stored with the transfer for lookups.
 #[derive(Deserialize, Default, Debug)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct UserDataRule {
-    /// A column of whole numbers, kept in `user_data_128`.
+    /// A column of integers, stored in `user_data_128`.
     #[serde(rename = "number_128")]
     pub(crate) wide: Option<Column>,
-    /// A column of whole numbers, kept in `user_data_64`.
+    /// A column of integers, stored in `user_data_64`.
     #[serde(rename = "number_64")]
     pub(crate) long: Option<Column>,
-    /// A column of whole numbers, kept in `user_data_32`.
+    /// A column of integers, stored in `user_data_32`.
     #[serde(rename = "number_32")]
     pub(crate) short: Option<Column>,
 }
 
-/// The balance that the source printed after the row.
+/// The running balance that the source printed after the row.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct BalanceRule {
-    /// Where it stands; an empty cell is not checked.
+    /// The balance column. Empty cells are not checked.
     pub(crate) column: Column,
-    /// The source's own rounding of what it prints, as an amount: differences up to it are counted apart.
+    /// The source's rounding tolerance, as an amount. Differences up to it are counted separately.
     pub(crate) rounding: Option<String>,
-    /// What an account has before its first row.
+    /// An account's balance before its first row.
     #[serde(default)]
     pub(crate) opening: OpeningRule,
 }
 
-/// What an account has before its first row.
+/// An account's balance before its first row.
 #[derive(Deserialize, Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) enum OpeningRule {
-    /// Nothing: the file begins with the account.
+    /// Zero: the file covers the account from its opening.
     #[default]
     #[serde(rename = "zero")]
     Zero,
-    /// What its first row leads one to think: the file begins later.
+    /// The balance implied by its first row: the file starts later.
     #[serde(rename = "from the first row")]
     FromTheFirstRow,
 }
@@ -348,7 +351,7 @@ impl AmountRule {
 }
 
 impl Mapping {
-    /// Reads a mapping file; `text` is also needed by the caller, for the import's fingerprint.
+    /// Parses a mapping file. The caller passes `text` because it also needs it for the import's fingerprint.
     pub(crate) fn read(path: &Path, text: &str) -> Result<Self, Failure> {
         let mapping: Self = from_toml(text).map_err(|error| {
             Failure::usage(format!("{}: {error}", path.display()))
@@ -358,7 +361,7 @@ impl Mapping {
         Ok(mapping)
     }
 
-    /// What the types cannot say.
+    /// Validates the constraints that the types cannot express.
     fn check(&self) -> Result<(), String> {
         if self.key.is_empty() {
             return Err("key: names no column; name the columns that tell a row from every other".into());
@@ -430,8 +433,8 @@ impl Mapping {
         }
     }
 
-    /// Whether rows with one key are told apart: where it has an amount in it, nothing in the row is a number of the
-    /// bank's own, and two equal payments are real.
+    /// Returns whether rows with the same key are separate payments. By default they are if the key includes
+    /// an amount: the row then has no bank reference, and two identical payments can be genuine.
     pub(crate) fn distinguishes_equal_rows(&self) -> bool {
         let Some(amount) = &self.amount else { return false };
         let balance = self.balance.as_ref().map(|rule| &rule.column);
@@ -441,7 +444,7 @@ impl Mapping {
         self.equal_rows.map_or_else(key_has_amount, |specified| specified == EqualRows::Several)
     }
 
-    /// The columns of all keys but the rules'.
+    /// Returns the columns referenced by all mapping keys except the rule conditions.
     fn columns(&self) -> Vec<&Column> {
         let mut columns: Vec<&Column> = self.key.iter().collect();
         columns.push(&self.date.column);
@@ -460,13 +463,13 @@ impl Mapping {
         columns
     }
 
-    /// The columns that rules go by, as they are written.
+    /// Returns the columns referenced by rule conditions, as written.
     fn condition_columns(&self) -> impl Iterator<Item = &String> {
         let conditions = self.contra.iter().map(|rule| &rule.when).chain(self.code.iter().map(|rule| &rule.when));
         conditions.chain(self.skip.iter().map(|rule| &rule.when)).flat_map(BTreeMap::keys)
     }
 
-    /// The last column that is given by its number; 0 where none is.
+    /// Returns the highest column that is referenced by number, or 0 if there is none.
     pub(crate) fn max_column_number(&self) -> usize {
         let numbers = self.columns().into_iter().map(|column| match column {
             Column::Number(number) => *number,
@@ -475,7 +478,7 @@ impl Mapping {
         numbers.chain(self.condition_columns().filter_map(|name| name.parse().ok())).max().unwrap_or(0)
     }
 
-    /// All columns that are named, by which the header is found.
+    /// Returns all columns that are referenced by name. They are used to find the header.
     pub(crate) fn column_names(&self) -> Vec<String> {
         let named = self.columns().into_iter().filter_map(|column| match column {
             Column::Name(name) => Some(name.clone()),
@@ -488,7 +491,7 @@ impl Mapping {
         names
     }
 
-    /// The namespace of the derived ids.
+    /// Returns the namespace for derived ids.
     pub(crate) fn namespace(&self) -> Uuid {
         Uuid::parse_str(&self.namespace)
             .unwrap_or_else(|_| Uuid::new_v5(&Uuid::NAMESPACE_OID, self.namespace.as_bytes()))

@@ -1,36 +1,38 @@
-//! Whether the printed balances say that the file is misread.
+//! Detects from the printed balances whether the file is being misread.
 //!
-//! A single balance that does not follow is a missing row or a slip of the bank, and is named. Where most do not follow, or
-//! where the balances follow once the sign of an amount is turned, the mapping is wrong, and nothing may be posted.
+//! A single inconsistent balance is a missing row or a bank error, and is only reported. If most balances are
+//! inconsistent, or they become consistent when an amount's sign is inverted, the mapping is wrong and
+//! nothing may be posted.
 
 use super::balance_check::CheckedRow;
 use super::running_balance::Agreement;
 
-/// One row in so many may be turned without more than being named: a bank's own slip in a long file.
+/// Up to one row in this many may have an inverted sign and only be reported, as a bank error in a long file.
 const INVERTED_RATIO: u64 = 20;
 
-/// What the balances have shown so far.
+/// The evidence from the balances so far.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct Evidence {
-    /// Rows behind another balance of their account, and those of them that do not follow.
+    /// The number of rows that follow another balance of their account, and how many of those are
+    /// inconsistent.
     checked: u64,
     broken: u64,
     debits: Direction,
     credits: Direction,
 }
 
-/// Rows that move money one way.
+/// Counts for the rows that move money in one direction.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 struct Direction {
-    /// Their balance follows.
+    /// Rows whose balance is consistent.
     consistent: u64,
-    /// It would follow if they moved it the other way; the first line, too.
+    /// Rows whose balance would be consistent with the opposite sign, and the line of the first one.
     inverted: u64,
     line: u64,
 }
 
 impl Evidence {
-    /// Takes a row in; `rounding` is the source's own.
+    /// Adds a row to the evidence. `rounding` is the source's rounding tolerance.
     pub(crate) fn observe(&mut self, checked_row: &CheckedRow, rounding: i128) {
         let row = &checked_row.row;
         let (Some(agreement), Some(balance)) = (checked_row.agreement, row.balance) else { return };
@@ -52,7 +54,8 @@ impl Evidence {
         }
     }
 
-    /// Why nothing may be posted, and what to look at; `None` where the balances are in order but for single rows.
+    /// Returns the reason why nothing may be posted and a hint, or `None` if at most isolated balances are
+    /// inconsistent.
     pub(crate) fn objection(&self) -> Option<(String, &'static str)> {
         for (direction, parsed_as, actual) in
             [(self.credits, "deposits", "withdrawals"), (self.debits, "withdrawals", "deposits")]

@@ -1,13 +1,14 @@
-//! From judged rows to the ledger: accounts are opened on the day of their first row, rows become transfers with
-//! stamps of their day, in batches; or, where the rows are accounts, rows are opened on their day.
+//! Posts validated rows to the ledger in batches. Accounts are opened on the date of their first row, and
+//! rows become transfers timestamped on their own date. If the rows are accounts, each is opened on its date.
 //!
-//! **Invariants.** The stamp of a row that goes in on its own day is a function of the file and its mapping alone, never of
-//! the clock or of how far an earlier import came, so an import that is repeated, resumed or replayed gives the same books
-//! to the byte. A row of a day that the books have passed is booked behind their last entry ([`super::stamps`]). A row that
-//! is there already is known by its id and its day; another day under the same key is some other row, and is named. A row that
-//! the books refused once is tried again under a further id, which follows from the one that is used up.
+//! **Invariants.** The timestamp of a row posted on its own date depends only on the file and its mapping,
+//! never on the clock or on an earlier import's progress. A repeated, resumed or replayed import therefore
+//! produces a byte-identical ledger. A row dated before the ledger's latest entry is booked after that entry
+//! ([`super::timestamps`]). An existing row is recognised by its id and date; the same key with a different
+//! date is a different row, and is reported. A row that the ledger rejected earlier is retried under a new id
+//! derived from the consumed one.
 //!
-//! **Limits.** 10^9 new accounts and 8.6 * 10^13 rows a day.
+//! **Limits.** 10^9 new accounts and 8.6 * 10^13 rows per day.
 
 mod leading_zeros;
 
@@ -25,63 +26,63 @@ use fen_book::{
 };
 use std::collections::{HashMap, HashSet};
 
-/// How many refused or repeated rows are kept to be named on the screen; all of them are counted.
+/// Maximum number of rejected or duplicate rows listed in the output. All of them are counted.
 const LISTED_MAX: usize = 1_000;
 
-/// Transfers that are known to belong to rows, before they are forgotten: more than a day has of any account.
+/// Number of matched transfer ids after which the set is cleared. More than any account has in one day.
 const CLAIMED_MAX: usize = 1 << 20;
 
-/// How often a row that was refused is tried again, over all imports.
+/// Maximum number of retries of a rejected row, across all imports.
 const ATTEMPTS_MAX: u16 = 100;
 
-/// What became of the rows.
+/// The outcome counts of the rows.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct PostingCounts {
-    /// Posted now.
+    /// Rows posted by this import.
     pub(crate) created: u64,
-    /// There before, from this very row.
+    /// Rows that were already in the ledger.
     pub(crate) present: u64,
-    /// Of these, booked later than on their own day, as the books had passed it.
+    /// Posted rows that were booked after their own date, because the ledger had later entries.
     pub(crate) late: u64,
-    /// Left out: another row has their key.
+    /// Rows omitted because another row has the same key.
     pub(crate) duplicates: u64,
-    /// Refused by the ledger.
+    /// Rows rejected by the ledger.
     pub(crate) rejected: u64,
-    /// Accounts opened now, the bank's own included.
+    /// Accounts opened by this import, including the bank's own.
     pub(crate) accounts_opened: u64,
-    /// The first refused and repeated rows.
+    /// The first rejected and duplicate rows.
     pub(crate) not_posted: Vec<UnpostedRow>,
 }
 
-/// A row that was not posted, and why.
+/// A row that was not posted, and the reason.
 #[derive(Clone, PartialEq, Eq, Debug, serde::Serialize)]
 pub(crate) struct UnpostedRow {
-    /// Counted from 1.
+    /// The 1-based row number.
     pub(crate) row: u64,
-    /// Where it begins in the file.
+    /// The line on which the row starts.
     pub(crate) line: u64,
-    /// The cells of its key.
+    /// The cells of the row's key.
     pub(crate) key: Box<str>,
-    /// The ledger's status.
+    /// The status returned by the ledger.
     pub(crate) status: &'static str,
 }
 
-/// A row on its way into the ledger.
+/// A row that is being posted.
 struct PendingRow {
     row: u64,
     line: u64,
     day: u32,
     key: Box<str>,
-    /// Under what else it may be in the books.
+    /// Other ids that the row may have in the ledger.
     alternatives: Option<Box<AlternativeIds>>,
-    /// How often the books have refused it before.
+    /// The number of times that the ledger has rejected it before.
     rejections: u16,
 }
 
-/// A transfer, its row, and what is done with it.
+/// A transfer and the row that it comes from.
 type PendingTransfer = (Transfer, PendingRow);
 
-/// Gathers batches and posts them.
+/// Collects rows into batches and posts them.
 pub(crate) struct BatchPoster<'a> {
     ledger: &'a ImportTarget,
     mapping: &'a Mapping,
@@ -96,18 +97,19 @@ pub(crate) struct BatchPoster<'a> {
     accounts: Vec<Account>,
     transfers: Vec<PendingTransfer>,
     openings: Vec<(Account, PendingRow)>,
-    /// Rows under the next id, as the one before is used up.
+    /// Rows to retry under their next id, because the previous one is consumed.
     retries: Vec<PendingTransfer>,
-    /// How the numbers of rows were filled with zeros that are in the books.
+    /// The zero paddings found so far in rows that are in the ledger.
     paddings: Vec<Padding>,
-    /// Transfers that rows of this import have: that of its own id, or one that it may have been named by. No other row has them.
+    /// Transfer ids claimed by rows of this import, as their own or as an alternative id. No other row may
+    /// match them.
     claimed: HashSet<TransferId>,
     probes: usize,
     counts: PostingCounts,
 }
 
 impl<'a> BatchPoster<'a> {
-    /// Begins; the first `skip` rows are known to be in the ledger already.
+    /// Creates a poster. The first `skip` rows are known to be in the ledger already.
     pub(crate) fn new(
         ledger: &'a ImportTarget,
         mapping: &'a Mapping,
@@ -137,17 +139,17 @@ impl<'a> BatchPoster<'a> {
         })
     }
 
-    /// Whether the books have anything that rows may have been posted to before.
+    /// Returns whether the ledger has history that rows may already be part of.
     pub(crate) fn has_history(&self) -> bool {
         self.timestamps.until.only_now || self.timestamps.until.transfers > Timestamp::ZERO
     }
 
-    /// What has become of the rows so far.
+    /// Returns the outcome counts so far.
     pub(crate) fn posted(&self) -> &PostingCounts {
         &self.counts
     }
 
-    /// Takes the next row; `true` when that completed a batch and the ledger has it.
+    /// Adds the next row. Returns `true` if that completed a batch and the batch has been posted.
     pub(crate) fn push(
         &mut self,
         row: &Row,
@@ -167,7 +169,8 @@ impl<'a> BatchPoster<'a> {
         Ok(is_full)
     }
 
-    /// A list of accounts opens the bank's own of each ledger first, as the oldest.
+    /// Adds an account row. The bank's own accounts of its ledger are opened first, so that they are the
+    /// oldest.
     fn push_account(&mut self, row: &Row, accounts: &ImportedAccounts) -> Result<(), Failure> {
         let imported = accounts.get(row.account);
         let mapping = self.mapping;
@@ -226,7 +229,7 @@ impl<'a> BatchPoster<'a> {
         self.transfers.push((transfer, PendingRow { alternatives: row_id.alternatives, ..PendingRow::of(row) }));
     }
 
-    /// Posts what is gathered: accounts before the transfers that need them.
+    /// Posts the collected rows, opening accounts before the transfers that need them.
     pub(crate) fn flush(&mut self) -> Result<(), Failure> {
         self.flush_openings()?;
         for batch in std::mem::take(&mut self.accounts).chunks(self.batch) {
@@ -250,8 +253,8 @@ impl<'a> BatchPoster<'a> {
         Ok(())
     }
 
-    /// Counts a row that was not posted, or has it tried under its next id where the books have used up this one: it was refused before, and
-    /// the cause may be gone.
+    /// Counts a row as rejected or, if its id was consumed by an earlier rejection, retries it under the next
+    /// id, since the cause may be gone.
     fn reject(&mut self, (transfer, pending): PendingTransfer, status: CreateTransferStatus) {
         if status != CreateTransferStatus::IdAlreadyFailed || pending.rejections >= ATTEMPTS_MAX {
             self.counts.count(RowOutcome::Rejected, pending, status.name());
@@ -262,7 +265,7 @@ impl<'a> BatchPoster<'a> {
         self.retries.push((Transfer { id, ..transfer }, pending));
     }
 
-    /// Opens the accounts that are rows.
+    /// Opens the accounts that are themselves rows.
     fn flush_openings(&mut self) -> Result<(), Failure> {
         let (accounts, pending): (Vec<Account>, Vec<PendingRow>) = self.openings.drain(..).unzip();
         let statuses = self.open_all(accounts)?;
@@ -279,7 +282,8 @@ impl<'a> BatchPoster<'a> {
         Ok(())
     }
 
-    /// Opens accounts, each on its day or as soon after it as the books take it; says which were late.
+    /// Opens accounts, each on its own date or as soon after as the ledger allows. Returns each status and
+    /// whether the account was late.
     fn open_all(&mut self, mut accounts: Vec<Account>) -> Result<Vec<(CreateAccountStatus, bool)>, Failure> {
         let is_late = self.timestamp_accounts(&mut accounts)?;
         let outcomes = self.ledger.create_accounts(&accounts)?;
@@ -288,7 +292,8 @@ impl<'a> BatchPoster<'a> {
             let (mut status, mut timestamp) = (outcome.status, account.timestamp);
             let is_overtaken = status == CreateAccountStatus::ImportedEventTimestampMustNotRegress;
             if is_overtaken {
-                // Somebody else opened accounts meanwhile, or the stamp is a transfer's: it is opened now.
+                // Another client opened accounts in the meantime, or a transfer has this timestamp, so open
+                // the account at the current time.
                 let flags = account.flags.without(AccountFlags::IMPORTED);
                 let at_current_time = Account { flags, timestamp: Timestamp::ZERO, ..*account };
                 for outcome in self.ledger.create_accounts(&[at_current_time])? {
@@ -299,7 +304,7 @@ impl<'a> BatchPoster<'a> {
                 let until = &mut self.timestamps.until;
                 until.accounts = until.accounts.max(timestamp);
                 if is_late || is_overtaken {
-                    // Its rows come behind it.
+                    // The account's rows must be booked after it.
                     until.transfers = until.transfers.max(timestamp);
                 }
             }
@@ -308,7 +313,8 @@ impl<'a> BatchPoster<'a> {
         Ok(statuses)
     }
 
-    /// Moves the stamps of new accounts that the books have passed; says which.
+    /// Moves the timestamps of new accounts past the ledger's latest one where necessary. Returns which
+    /// accounts were late.
     fn timestamp_accounts(&self, accounts: &mut [Account]) -> Result<Vec<bool>, Failure> {
         let mut last = self.timestamps.until.accounts;
         let overtaken = accounts.iter().filter(|account| account.timestamp <= last);
@@ -326,7 +332,7 @@ impl<'a> BatchPoster<'a> {
         Ok(accounts.iter_mut().map(timestamp).collect())
     }
 
-    /// Counts the rows that the books have, and gives the others.
+    /// Counts the rows that are already in the ledger and returns the others.
     fn skip_present(&mut self, requested: Vec<PendingTransfer>) -> Result<Vec<PendingTransfer>, Failure> {
         let until = self.timestamps.until;
         let may_exist = |transfer: &Transfer| until.only_now || transfer.timestamp <= until.transfers;
@@ -364,14 +370,14 @@ impl<'a> BatchPoster<'a> {
                     let row_outcome = RowOutcome::exists(self.day_field.belongs_to_day(&lookup_transfers, pending.day));
                     self.counts.count(row_outcome, pending, "exists");
                 }
-                // What is there and differs is refused by the ledger, which says in what.
+                // If a transfer exists but differs, the ledger rejects the row and names the difference.
                 Some(_) | None => new.push((transfer, pending)),
             }
         }
         Ok(new)
     }
 
-    /// Transfers of the books by their ids.
+    /// Looks up transfers in the ledger by id.
     fn lookup_transfers(&self, ids: &[TransferId]) -> Result<HashMap<TransferId, Transfer>, Failure> {
         let mut lookup_transfers = HashMap::new();
         for ids in ids.chunks(EVENTS_MAX) {
@@ -381,7 +387,7 @@ impl<'a> BatchPoster<'a> {
         Ok(lookup_transfers)
     }
 
-    /// Whether both say the same, but for when it was booked and how the day is kept.
+    /// Returns whether two transfers are equal, ignoring the booking time and how the date is stored.
     fn is_same(&self, lookup_transfers: &Transfer, requested: &Transfer) -> bool {
         let plain = |transfer: &Transfer| Transfer {
             flags: transfer.flags.without(TransferFlags::IMPORTED),
@@ -391,8 +397,8 @@ impl<'a> BatchPoster<'a> {
         plain(lookup_transfers) == plain(requested)
     }
 
-    /// Posts rows on their days, or right behind the last entry of the books; gives those that the books have passed
-    /// meanwhile.
+    /// Posts rows on their own dates, or directly after the ledger's latest entry. Returns the rows that the
+    /// ledger has overtaken in the meantime.
     fn post(&mut self, requested: Vec<PendingTransfer>) -> Result<Vec<PendingTransfer>, Failure> {
         if self.timestamps.until.only_now || requested.is_empty() {
             return Ok(requested);
@@ -431,7 +437,7 @@ impl<'a> BatchPoster<'a> {
         Ok(overtaken)
     }
 
-    /// Posts rows with the ledger's own stamps, as customers' transfers are.
+    /// Posts rows with timestamps assigned by the ledger, like ordinary transfers.
     fn post_now(&mut self, requested: Vec<PendingTransfer>) -> Result<(), Failure> {
         if requested.is_empty() {
             return Ok(());
@@ -456,7 +462,7 @@ impl<'a> BatchPoster<'a> {
         Ok(())
     }
 
-    /// Gathers an account that this import has not met before.
+    /// Queues an account for opening if this import has not seen it before.
     fn open(&mut self, id: u128, ledger: u32, code: u16, flags: AccountFlags, name: &str) {
         if !self.opened.insert(id) {
             return;
@@ -489,7 +495,7 @@ impl PendingRow {
     }
 }
 
-/// How a row ended.
+/// The outcome of a row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum RowOutcome {
     Created,
@@ -499,7 +505,7 @@ enum RowOutcome {
 }
 
 impl RowOutcome {
-    /// What exists is this very row, or one of another day under the same key.
+    /// Classifies an existing transfer: it is either this row, or a row of another date with the same key.
     fn exists(is_of_its_day: bool) -> Self {
         if is_of_its_day { Self::Present } else { Self::Duplicate }
     }
@@ -530,8 +536,8 @@ fn imported_account(id: u128, ledger: u32, code: u16, flags: AccountFlags, times
     }
 }
 
-/// Whether an account that rows need is there, opened by this mapping or by another, which may have given it other
-/// flags, a code and user data of its own.
+/// Returns whether a required account already exists in the right ledger. Another mapping may have opened it
+/// with different flags, code or user data.
 pub(super) fn exists_in_same_ledger(status: CreateAccountStatus) -> bool {
     matches!(
         status,
@@ -544,8 +550,8 @@ pub(super) fn exists_in_same_ledger(status: CreateAccountStatus) -> bool {
     )
 }
 
-/// Whether a row is refused only because the books have younger entries, or because it crosses shards, which imported
-/// transfers cannot.
+/// Returns whether a row was rejected only because the ledger has later entries, or because it crosses
+/// shards, which imported transfers cannot.
 fn needs_current_timestamp(status: CreateTransferStatus) -> bool {
     matches!(
         status,
@@ -556,7 +562,8 @@ fn needs_current_timestamp(status: CreateTransferStatus) -> bool {
     )
 }
 
-/// The id of one of the bank's own accounts: the upper half all ones, then the ledger and its number there.
+/// Returns the id of one of the bank's own accounts: all ones in the upper half, then the ledger and the
+/// account's number.
 pub(crate) fn contra_id(ledger: u32, number: u32) -> u128 {
     u128::from(u64::MAX) << 64 | u128::from(ledger) << 32 | u128::from(number)
 }

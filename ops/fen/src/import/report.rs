@@ -1,5 +1,5 @@
-//! What an import found: every row whose printed balance differs goes to a report file with both figures, the
-//! totals to the screen.
+//! The results of an import. Every row whose printed balance differs is written to a report file with both
+//! amounts, and the totals are printed.
 
 use super::accounts::ImportedAccounts;
 use super::balance_check::{CheckCounts, CheckedRow};
@@ -15,33 +15,33 @@ use std::fs::File;
 use std::io::BufWriter;
 use std::path::{Path, PathBuf};
 
-/// How many breaks are kept to be named on the screen and in the JSON; the report file has all.
+/// Maximum number of breaks listed in the output and the JSON. The report file has all of them.
 const BREAKS_NAMED_MAX: usize = 1_000;
 
 /// A row whose printed balance differs.
 #[derive(Serialize, Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Difference {
-    /// Counted from 1, the header not counted.
+    /// The 1-based row number, excluding the header.
     row: u64,
-    /// Where it begins in the file.
+    /// The line on which the row starts.
     line: u64,
-    /// The cells of its key.
+    /// The cells of the row's key.
     key: Box<str>,
-    /// In the file's words.
+    /// The account's name as written in the file.
     account: Box<str>,
-    /// Of the row.
+    /// The row's date.
     date: String,
-    /// Plus credits the account.
+    /// The amount. Positive values credit the account.
     amount: String,
-    /// The balance printed before it plus the amount.
+    /// The previous printed balance plus the amount.
     expected: String,
     /// The balance that the source printed.
     printed: String,
-    /// Printed less expected.
+    /// The printed balance minus the expected one.
     differs_by: String,
     /// `rounding` or `break`.
     kind: &'static str,
-    /// The sum of the account's rows up to here, as the ledger holds it.
+    /// The sum of the account's rows up to this one, as held in the ledger.
     ledger_balance: String,
 }
 
@@ -53,7 +53,7 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Begins a report; without a path nothing is written, but breaks are kept.
+    /// Starts a report. Without a path no file is written, but breaks are still collected.
     pub(crate) fn new(path: Option<PathBuf>, form: AmountFormat) -> Result<Self, Failure> {
         let file = match path {
             None => None,
@@ -68,7 +68,7 @@ impl Report {
         Ok(Self { form, file, breaks: Vec::new() })
     }
 
-    /// Takes a row; only differing ones leave a trace.
+    /// Records a row if its balance differs.
     pub(crate) fn record_row(&mut self, checked: &CheckedRow, accounts: &ImportedAccounts) -> Result<(), Failure> {
         let kind = match checked.agreement {
             Some(Agreement::Rounded) => "rounding",
@@ -105,7 +105,7 @@ impl Report {
         Ok(())
     }
 
-    /// Ends the file; gives the breaks and where the rest is.
+    /// Closes the file. Returns the collected breaks and the path of the full report.
     pub(crate) fn close(self) -> Result<(Vec<Difference>, Option<PathBuf>), Failure> {
         let Some((path, mut writer)) = self.file else { return Ok((self.breaks, None)) };
         writer.flush().map_err(|error| write_error(&path, &error.into()))?;
@@ -117,7 +117,7 @@ fn write_error(path: &Path, error: &csv::Error) -> Failure {
     Failure::unreachable(format!("{}: the report cannot be written: {error}", path.display()))
 }
 
-/// A day number as `2024-02-29`.
+/// Formats a day number, such as `2024-02-29`.
 pub(crate) fn date_text(day: u32) -> String {
     let span = jiff::Span::new().try_days(i64::from(day));
     let date = span.and_then(|span| jiff::civil::Date::constant(1970, 1, 1).checked_add(span));
@@ -129,18 +129,18 @@ pub(crate) fn date_text(day: u32) -> String {
 pub(crate) struct LedgerTotals {
     /// The ledger's number.
     pub(crate) ledger: u32,
-    /// Accounts of this import in it, the bank's own included.
+    /// The number of this import's accounts in the ledger, including the bank's own.
     pub(crate) accounts: u64,
-    /// Of all of them, as the ledger holds them.
+    /// The total debits of those accounts, as held in the ledger.
     #[serde(serialize_with = "as_text")]
     pub(crate) debits: u128,
-    /// Likewise.
+    /// Their total credits.
     #[serde(serialize_with = "as_text")]
     pub(crate) credits: u128,
 }
 
 impl LedgerTotals {
-    /// Nothing yet.
+    /// Creates empty totals for a ledger.
     pub(crate) fn of(ledger: u32) -> Self {
         Self { ledger, accounts: 0, debits: 0, credits: 0 }
     }
@@ -157,46 +157,46 @@ fn as_text<S: serde::Serializer>(value: &u128, serializer: S) -> Result<S::Ok, S
     serializer.collect_str(value)
 }
 
-/// A line that is no row: a title, a total, a note.
+/// A line that is not a data row: a title, a total or a note.
 #[derive(Serialize, Clone, PartialEq, Eq, Debug)]
 pub(crate) struct SkippedLine {
-    /// Where it stands in its file.
+    /// The line number in its file.
     pub(crate) line: u64,
-    /// What stands there.
+    /// The line's text.
     pub(crate) text: String,
 }
 
-/// All that an import has to tell.
+/// The summary of an import.
 pub(crate) struct Summary<'a> {
-    /// What the rows are.
+    /// The kind of record that the rows represent.
     pub(crate) records: ImportedKind,
-    /// The file, or all of them.
+    /// The name of the file or files.
     pub(crate) file: &'a str,
-    /// Where the books are; `None` for a rehearsal in memory.
+    /// The ledger's location, or `None` for a dry run in memory.
     pub(crate) location: Option<&'a str>,
-    /// How the printed balances compare.
+    /// The results of checking the printed balances.
     pub(crate) balance_counts: CheckCounts,
-    /// What became of the rows.
+    /// The outcome counts of the rows.
     pub(crate) posted: &'a PostingCounts,
-    /// Lines that are no rows.
+    /// Lines that are not data rows.
     pub(crate) skipped_lines: &'a [SkippedLine],
-    /// Rows that the mapping's `[[skip]]` rules took.
+    /// The number of rows matched by the mapping's `[[skip]]` rules.
     pub(crate) skipped: u64,
-    /// Rows that stand in several of the files, and were taken once.
+    /// The number of rows that appear in several files and were imported once.
     pub(crate) overlapping: u64,
-    /// Customers' accounts that the file names.
+    /// The number of customer accounts in the file.
     pub(crate) accounts: u64,
-    /// Those whose balance in the ledger is the sum of their rows.
+    /// The number of those whose ledger balance equals the sum of their rows.
     pub(crate) accounts_agree: u64,
-    /// Ledger by ledger.
+    /// The totals of each ledger.
     pub(crate) totals: &'a [LedgerTotals],
     /// Rows that break the running balance.
     pub(crate) breaks: &'a [Difference],
-    /// Where every differing row stands.
+    /// The report file that lists every differing row.
     pub(crate) report: Option<&'a Path>,
-    /// Of the whole ledger; a cluster tells none.
+    /// The digest of the entire ledger. Not available from a cluster.
     pub(crate) digest: Option<String>,
-    /// From opening the file to the digest.
+    /// The time from opening the file to computing the digest.
     pub(crate) seconds: f64,
 }
 
@@ -234,7 +234,7 @@ struct BalancesJson {
 }
 
 impl Summary<'_> {
-    /// One object on one line.
+    /// Serializes the summary as one line of JSON.
     pub(crate) fn json(&self) -> Result<String, Failure> {
         let balance_counts = self.balance_counts;
         let json = SummaryJson {
@@ -269,7 +269,7 @@ impl Summary<'_> {
             .map_err(|error| Failure::rejected(format!("the summary is not JSON: {error}")))
     }
 
-    /// For people.
+    /// Formats the summary as human-readable text.
     pub(crate) fn to_text(&self) -> String {
         let mut out = String::new();
         self.write_text(&mut out).expect("writing to a string cannot fail");

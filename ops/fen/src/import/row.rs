@@ -1,108 +1,109 @@
-//! A row as numbers: as it stands in the file, and as it goes into the books.
+//! Parsed import rows: as they appear in the file, and as they are posted to the ledger.
 
 use super::key::Key;
 use super::mapping::MinusMeaning;
 
-/// What tells the direction of an amount beside its own sign.
+/// An indication of an amount's direction other than its own sign.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Side {
-    /// Nothing does.
+    /// There is none: the sign alone gives the direction.
     Signed,
-    /// The column of credits, or a word for them.
+    /// The amount is in the credit column, or marked by a credit indicator.
     Credit,
-    /// The column of debits, or a word for them.
+    /// The amount is in the debit column, or marked by a debit indicator.
     Debit,
 }
 
-/// A row as it stands in the file.
+/// A row as it appears in the file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct ImportRow {
-    /// Counted from 1 over all files, headers not counted.
+    /// The one-based row number across all files, excluding headers.
     pub(crate) number: u64,
-    /// Where it begins in its file, counted from 1.
+    /// The one-based line on which the row starts in its file.
     pub(crate) line: u64,
-    /// Which export it stands in: two of them may overlap.
+    /// The export that the row belongs to. Two exports may overlap.
     pub(crate) section: u32,
     /// Days since 1970-01-01.
     pub(crate) day: u32,
     /// The customer's account: an index into [`super::accounts::ImportedAccounts`].
     pub(crate) account: u32,
-    /// Minor units with the sign that is printed.
+    /// The amount in minor units, with its printed sign.
     pub(crate) amount: i128,
-    /// What says which way they go.
+    /// The indication of the amount's direction.
     pub(crate) side: Side,
-    /// What the bank took for it, in minor units.
+    /// The bank's fee for the row, in minor units.
     pub(crate) fee: i128,
     /// The balance that the source printed after the row.
     pub(crate) balance: Option<i128>,
-    /// The other side: an index into the mapping's contra rules.
+    /// The contra account: an index into the mapping's contra rules.
     pub(crate) contra: u32,
     /// The transfer's code.
     pub(crate) code: u16,
-    /// Kept beside the transfer.
+    /// The user data stored with the transfer.
     pub(crate) user_data: (u128, u64, u32),
-    /// What names it for ever.
+    /// The row's permanent key.
     pub(crate) key: Key,
 }
 
-/// Between the cells of a key, so that `1, 23` and `12, 3` are two keys; no bank prints it.
+/// Separates the cells of a key, so that `1, 23` and `12, 3` are different keys. No bank prints this
+/// character.
 pub(crate) const KEY_SEPARATOR: char = '\u{1f}';
 
-/// A row on its way into the books.
+/// A row that is ready to be posted.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Row {
-    /// Counted from 1, the header not counted.
+    /// The one-based row number, excluding the header.
     pub(crate) number: u64,
-    /// Where it begins in the file, counted from 1.
+    /// The one-based line on which the row starts in the file.
     pub(crate) line: u64,
-    /// What names it for ever.
+    /// The row's permanent key.
     pub(crate) key: Key,
-    /// Whether it is the fee of its row.
+    /// Whether this entry is the fee of its source row.
     pub(crate) is_fee: bool,
     /// The customer's account.
     pub(crate) account: u32,
     /// Days since 1970-01-01.
     pub(crate) day: u32,
-    /// Minor units; what credits the account is positive.
+    /// The amount in minor units. Credits to the account are positive.
     pub(crate) amount: i128,
     /// The balance that the source printed after the row.
     pub(crate) balance: Option<i128>,
-    /// The other side: an index into the mapping's contra rules.
+    /// The contra account: an index into the mapping's contra rules.
     pub(crate) contra: u32,
     /// The transfer's code.
     pub(crate) code: u16,
-    /// Kept beside the transfer.
+    /// The user data stored with the transfer.
     pub(crate) user_data: (u128, u64, u32),
 }
 
 impl Row {
-    /// The key for people.
+    /// Returns the key in human-readable form.
     pub(crate) fn display_key(&self) -> Box<str> {
         let key = self.key.raw_text().replace(KEY_SEPARATOR, " ");
         if self.is_fee { format!("{key} (fee)").into() } else { key.into() }
     }
 }
 
-/// How a file writes amounts beside a word or a column that tells the direction.
+/// Infers what a minus sign means on an amount whose direction is also given by an indicator or a column.
 ///
-/// A minus there either says the same again, or takes the row back. What all rows together show decides; where they
-/// show both, nobody can tell, and the file is refused.
+/// Such a minus either repeats the direction or reverses the row. The file as a whole decides; if it contains
+/// both forms, the meaning is ambiguous and the file is rejected.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct MinusInference {
     specified: Option<MinusMeaning>,
-    /// Lines of the first debit with and without a minus.
+    /// The lines of the first debit with a minus and the first without.
     minus: Option<u64>,
     unsigned_line: Option<u64>,
 }
 
 impl MinusInference {
-    /// With what the mapping states.
+    /// Creates the state with the meaning that the mapping specifies, if any.
     pub(crate) fn new(specified: Option<MinusMeaning>) -> Self {
         Self { specified, ..Self::default() }
     }
 
-    /// Takes an amount in that is said to be a debit. One that is said to be a credit needs no rule: with a minus it
-    /// debits the account, whatever the minus means.
+    /// Records an amount that is marked as a debit. Credits need no rule: a credit with a minus debits the
+    /// account under either meaning.
     pub(crate) fn observe(&mut self, line: u64, amount: i128) {
         if amount != 0 {
             let seen = if amount < 0 { &mut self.minus } else { &mut self.unsigned_line };
@@ -110,7 +111,7 @@ impl MinusInference {
         }
     }
 
-    /// What a minus means in this file.
+    /// Returns the meaning of a minus in this file.
     pub(crate) fn minus(&self) -> Result<MinusMeaning, String> {
         match (self.specified, self.minus, self.unsigned_line) {
             (Some(specified), _, _) => Ok(specified),
@@ -122,7 +123,7 @@ impl MinusInference {
     }
 }
 
-/// What a debit takes from the account, as a negative amount unless it gives money back.
+/// Returns the effect of a debit on the account, which is negative unless the debit is a reversal.
 fn debit_effect(amount: i128, minus: MinusMeaning) -> i128 {
     match minus {
         MinusMeaning::Reverses => -amount,
@@ -130,23 +131,23 @@ fn debit_effect(amount: i128, minus: MinusMeaning) -> i128 {
     }
 }
 
-/// What is known of a file once it was read through.
+/// The conventions of a file, known once it has been read completely.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Convention {
-    /// What a minus means beside a word or a column for debits.
+    /// The meaning of a minus on an amount marked as a debit.
     pub(crate) minus: MinusMeaning,
-    /// What it means in the column of fees.
+    /// The meaning of a minus in the fee column.
     pub(crate) fee_minus: MinusMeaning,
-    /// Where fees go; the row's own rule where none is stated.
+    /// The contra rule for fees. Defaults to the row's own rule.
     pub(crate) fee_contra: Option<u32>,
-    /// Their code; the row's own where none is stated.
+    /// The code for fees. Defaults to the row's own code.
     pub(crate) fee_code: Option<u16>,
-    /// Whether the newest row of a day stands first.
+    /// Whether the newest row of a day comes first.
     pub(crate) is_newest_first: bool,
 }
 
 impl ImportRow {
-    /// What the row moves; credits to the account are positive.
+    /// Returns the row's signed amount. Credits to the account are positive.
     fn signed_amount(&self, minus: MinusMeaning) -> i128 {
         match self.side {
             Side::Signed | Side::Credit => self.amount,
@@ -154,7 +155,8 @@ impl ImportRow {
         }
     }
 
-    /// The rows that it becomes: itself, and its fee, which the printed balance has in it.
+    /// Expands the row into its entries: the row itself and its fee, which the printed balance already
+    /// includes.
     pub(crate) fn rows(self, convention: &Convention) -> impl Iterator<Item = Row> {
         let amount = self.signed_amount(convention.minus);
         let fee_amount = debit_effect(self.fee, convention.fee_minus);

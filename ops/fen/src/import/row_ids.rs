@@ -1,7 +1,8 @@
-//! The ids of transfers, made of the rows' keys, so that a row has one id for ever.
+//! Derives transfer ids from row keys, so that each row has a permanent id.
 //!
-//! Where a key is made of a day, an amount and a text, two rows with one key are two payments: the second of a day has an
-//! id of its own. The first keeps the plain one, so rows that are in the books stay what they are.
+//! If a key consists of a date, an amount and a text, two rows with the same key are two payments, and the
+//! second one of a day gets its own id. The first keeps the plain id, so rows already in the ledger are
+//! unaffected.
 
 use super::balance_check::CheckedRow;
 use super::key::{Key, Padding};
@@ -9,48 +10,49 @@ use super::row::KEY_SEPARATOR;
 use std::collections::HashMap;
 use uuid::Uuid;
 
-/// Rows of a day that a spreadsheet has made equal, and that are found again.
+/// Maximum number of a day's rows that can be matched again after a spreadsheet has made them identical.
 const EQUAL_MAX: u32 = 4;
 
-/// A row's name in the books.
+/// A row's identity in the ledger.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct RowId {
-    /// The id of its transfer.
+    /// The id of the row's transfer.
     pub(crate) id: u128,
-    /// Whether a row of the same day had it before, and the two are one payment.
+    /// Whether an earlier row of the same day has this id and the two are one payment.
     pub(crate) is_duplicate: bool,
-    /// Under what else it may be in the books; only where these have a past.
+    /// Other ids that the row may have in the ledger. Present only if the ledger already has history.
     pub(crate) alternatives: Option<Box<AlternativeIds>>,
 }
 
 impl RowId {
-    /// The id for a further attempt, where the books have refused the row and used up the id before.
+    /// Derives the id for a retry, after the ledger has rejected the row and consumed the previous id.
     pub(crate) fn retry_id(id: u128) -> u128 {
         Uuid::new_v5(&Uuid::from_u128(id), b"again").as_u128()
     }
 }
 
-/// The ids that a row may have in the books, beside its own: earlier releases gave them, or its file was saved in between. They are made
-/// when they are asked for, as most rows are found by their own.
+/// Alternative ids that a row may have in the ledger, because an earlier release assigned them or the file
+/// was resaved. They are computed on demand, since most rows are found under their own id.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct AlternativeIds {
     key: Key,
     is_fee: bool,
-    /// The row's number among its equals of the day, by its key and by that as it stands in the file.
+    /// The row's occurrence number among the day's rows with the same key, by normalised key and by the key
+    /// as written in the file.
     occurrence: u32,
     occurrence_as_written: u32,
     distinguishes_equal_rows: bool,
     namespace: Uuid,
-    /// Whether it has numbers that may have had zeros in front.
+    /// Whether the key has numbers that may have lost leading zeros.
     pub(crate) has_bare_numbers: bool,
 }
 
 impl AlternativeIds {
-    /// All but those with zeros in front of numbers.
+    /// Returns all alternative ids except those with leading zeros.
     pub(crate) fn ids(&self) -> Vec<u128> {
         let former = self.key.legacy_keys();
         let mut ids: Vec<u128> = former.iter().map(|key| self.id(key, self.occurrence_as_written)).collect();
-        // Rows were one another's equals while what tells them apart was missing, or are so now.
+        // Rows may have been identical while the distinguishing part was missing, or may be identical now.
         let ids_for = |key: &String, limit| {
             occurrences(self.occurrence, limit).map(|occurrence| self.id(key, occurrence)).collect::<Vec<u128>>()
         };
@@ -61,7 +63,7 @@ impl AlternativeIds {
         ids
     }
 
-    /// Those with these zeros.
+    /// Returns the alternative ids with this zero padding.
     pub(crate) fn padded_ids(&self, padding: &Padding) -> Vec<u128> {
         let keys = self.key.padded(padding);
         let limit = self.occurrence.min(EQUAL_MAX);
@@ -71,7 +73,7 @@ impl AlternativeIds {
         keys.iter().flat_map(ids).collect()
     }
 
-    /// Every way in which zeros may have stood there.
+    /// Returns every possible zero padding.
     pub(crate) fn paddings(&self, pairs: bool) -> Vec<Padding> {
         self.key.paddings(pairs)
     }
@@ -81,7 +83,7 @@ impl AlternativeIds {
     }
 }
 
-/// Gives ids.
+/// Assigns ids to rows.
 #[derive(Debug)]
 pub(crate) struct IdAssigner {
     namespace: Uuid,
@@ -90,13 +92,13 @@ pub(crate) struct IdAssigner {
 }
 
 impl IdAssigner {
-    /// With a mapping's namespace, whether rows with one key are several payments, and whether there is anything in the
-    /// books that rows may have been posted to before.
+    /// Creates an assigner from the mapping's namespace, whether rows with the same key are separate
+    /// payments, and whether the ledger has history that rows may already be part of.
     pub(crate) fn new(namespace: Uuid, distinguishes_equal_rows: bool, has_history: bool) -> Self {
         Self { namespace, distinguishes_equal_rows, has_history }
     }
 
-    /// The names of a day's rows.
+    /// Returns the ids of one day's rows.
     pub(crate) fn assign_day(&self, day: &[CheckedRow]) -> Vec<RowId> {
         let mut seen: HashMap<(&str, bool), u32> = HashMap::with_capacity(day.len());
         let mut seen_written: HashMap<(&str, bool), u32> = HashMap::new();
@@ -126,12 +128,12 @@ impl IdAssigner {
     }
 }
 
-/// A row's number among its equals, and the first ones.
+/// Returns a row's own occurrence number, followed by the other numbers from 1 to `limit`.
 fn occurrences(own_occurrence: u32, limit: u32) -> impl Iterator<Item = u32> {
     std::iter::once(own_occurrence).chain((1..=limit).filter(move |other| *other != own_occurrence))
 }
 
-/// The id of the row with this key, or of its fee, and this number among its equals of the day.
+/// Derives the id of a row, or of its fee, from its key and its occurrence number within the day.
 fn id(namespace: Uuid, key: &str, is_fee: bool, occurrence: u32) -> u128 {
     let kind = if is_fee { "fee" } else { "transfer" };
     let occurrence = if occurrence > 1 { occurrence.to_string() } else { String::new() };

@@ -1,11 +1,12 @@
-//! Whether a file has its newest row first, as most banks print it.
+//! Detects whether a file lists its newest row first, as most banks do.
 //!
-//! The days of each account tell, or where all its rows are of one day the printed balances do. Within a day rows are then
-//! taken from the last to the first, so that they stand in the books as the bank did them.
+//! The dates of each account's rows decide, or the printed balances if all rows have the same date. The rows
+//! of a day are then processed from last to first, so that the ledger has them in the order in which the bank
+//! posted them.
 
 use super::row::ImportRow;
 
-/// What the rows have shown so far.
+/// The ordering evidence collected so far.
 #[derive(Default, Debug)]
 pub(crate) struct OrderDetector {
     last: Vec<Option<LastRow>>,
@@ -15,7 +16,7 @@ pub(crate) struct OrderDetector {
     backward: u64,
 }
 
-/// The row of an account that was met last.
+/// The most recently seen row of an account.
 #[derive(Clone, Copy, Debug)]
 struct LastRow {
     day: u32,
@@ -24,7 +25,7 @@ struct LastRow {
 }
 
 impl OrderDetector {
-    /// Takes the next row of the file in.
+    /// Records the next row of the file.
     pub(crate) fn observe(&mut self, entry: &ImportRow) {
         let index = entry.account as usize;
         if index >= self.last.len() {
@@ -35,14 +36,14 @@ impl OrderDetector {
         self.rising += u64::from(current.day > last.day);
         self.falling += u64::from(current.day < last.day);
         if let (Some(before), Some(after)) = (last.balance, current.balance) {
-            // Which way an amount goes may not be known yet.
+            // The direction of an amount may not be known yet, so compare magnitudes.
             let explains = |from: i128, to: i128, amount: i128| amount != 0 && (to - from).abs() == amount.abs();
             self.forward += u64::from(explains(before, after, current.amount));
             self.backward += u64::from(explains(after, before, last.amount));
         }
     }
 
-    /// Whether the newest row stands first.
+    /// Returns whether the newest row comes first.
     pub(crate) fn is_newest_first(&self) -> bool {
         (self.falling, self.backward) > (self.rising, self.forward)
     }

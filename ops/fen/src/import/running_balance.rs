@@ -1,40 +1,41 @@
-//! In which order the rows of one account and day follow each other, judged by the balances that the source
-//! printed, and how well each of them agrees.
+//! Orders the rows of one account and day by the running balances that the source printed, and checks how
+//! well each balance agrees.
 //!
-//! A day's order is best when it has the fewest breaks (differences beyond the source's own rounding), then the
-//! fewest roundings, then when it is nearest to the file's order. Up to [`EXACT_MAX`] rows every order is weighed;
-//! beyond, the row whose printed balance is nearest to what is expected comes next, which finds the same order
-//! wherever no two rows fit equally well.
+//! The best order has the fewest breaks (differences beyond the source's own rounding), then the fewest
+//! rounding differences, and is then closest to the file's order. Up to [`EXACT_MAX`] rows, every order is
+//! evaluated. Above that, a greedy search picks the row whose printed balance is closest to the expected one,
+//! which gives the same order unless two rows fit equally well.
 //!
-//! **Invariant.** The answer depends on the rows and the balance before them only, so an import that is repeated
-//! or resumed finds the same order.
+//! **Invariant.** The result depends only on the rows and the opening balance, so a repeated or resumed
+//! import finds the same order.
 
 use std::collections::BTreeSet;
 
-/// Days with at most so many rows are solved exactly: 2^10 sets x 10 x 10 steps, a fraction of a millisecond.
+/// Days with at most this many rows are solved exactly: 2^10 subsets x 10 x 10 steps, a fraction of a
+/// millisecond.
 const EXACT_MAX: usize = 10;
 
-/// What the search needs of a row, in minor units.
+/// The fields of a row that the search needs, in minor units.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct PrintedRow {
-    /// What the row moves; credits to the account are positive.
+    /// The signed amount. Credits to the account are positive.
     pub(crate) amount: i128,
-    /// What the source printed as the balance after it.
+    /// The balance that the source printed after the row.
     pub(crate) balance: i128,
 }
 
-/// How a printed balance compares with the one before it plus the row's amount.
+/// How a printed balance compares with the previous balance plus the row's amount.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum Agreement {
-    /// Exactly.
+    /// They match exactly.
     Agrees,
-    /// Within the source's own rounding.
+    /// They differ by no more than the source's own rounding.
     Rounded,
-    /// Neither: the order is ambiguous, or a row is missing.
+    /// They differ by more: the order is ambiguous, or a row is missing.
     Breaks,
 }
 
-/// Compares a difference with the source's rounding.
+/// Classifies a difference relative to the source's rounding.
 pub(crate) fn agreement(difference: i128, rounding: i128) -> Agreement {
     match difference.unsigned_abs() {
         0 => Agreement::Agrees,
@@ -43,7 +44,7 @@ pub(crate) fn agreement(difference: i128, rounding: i128) -> Agreement {
     }
 }
 
-/// Breaks and roundings of an order, the fewer the better, breaks first.
+/// The number of breaks and rounding differences of an order. Lower is better, and breaks take precedence.
 type Cost = (u32, u32);
 
 fn cost(balance_before: i128, row: PrintedRow, rounding: i128) -> Cost {
@@ -54,7 +55,7 @@ fn cost(balance_before: i128, row: PrintedRow, rounding: i128) -> Cost {
     }
 }
 
-/// The order of `rows`, as indices: `before` is the balance before the first of them.
+/// Returns the best order of `rows` as indices. `balance_before` is the balance before the first row.
 pub(crate) fn running_order(balance_before: i128, rows: &[PrintedRow], rounding: i128) -> Vec<usize> {
     if matches_in_file_order(balance_before, rows) {
         return (0..rows.len()).collect();
@@ -62,7 +63,7 @@ pub(crate) fn running_order(balance_before: i128, rows: &[PrintedRow], rounding:
     if rows.len() <= EXACT_MAX { optimal_order(balance_before, rows, rounding) } else { greedy_order(balance_before, rows) }
 }
 
-/// Whether the file's own order leaves nothing to put right.
+/// Returns whether the balances already match exactly in the file's order.
 fn matches_in_file_order(mut balance_before: i128, rows: &[PrintedRow]) -> bool {
     for row in rows {
         if balance_before + row.amount != row.balance {
@@ -73,11 +74,12 @@ fn matches_in_file_order(mut balance_before: i128, rows: &[PrintedRow]) -> bool 
     true
 }
 
-/// The best order of all, by dynamic programming over the sets of rows that are still to come.
+/// Finds the optimal order by dynamic programming over the subsets of remaining rows.
 fn optimal_order(balance_before: i128, rows: &[PrintedRow], rounding: i128) -> Vec<usize> {
     let count = rows.len();
     let sets = 1_usize << count;
-    // best[set * (count + 1) + last]: the cost of placing the rows of `set` after row `last` (`count`: after none).
+    // `best[set * (count + 1) + last]` is the cost of placing the rows of `set` after row `last`, where
+    // `count` stands for no previous row.
     let width = count + 1;
     let mut best: Vec<Cost> = vec![(0, 0); sets * width];
     let balance_after = |last: usize| rows.get(last).map_or(balance_before, |row| row.balance);
@@ -106,7 +108,8 @@ fn optimal_order(balance_before: i128, rows: &[PrintedRow], rounding: i128) -> V
     order
 }
 
-/// The row whose balance before it is nearest to the balance that runs, each time; the earlier row of two.
+/// Greedily picks the row whose implied previous balance is closest to the running balance. Ties go to the
+/// earlier row.
 fn greedy_order(balance_before: i128, rows: &[PrintedRow]) -> Vec<usize> {
     let mut remaining: BTreeSet<(i128, usize)> =
         rows.iter().enumerate().map(|(index, row)| (row.balance - row.amount, index)).collect();
@@ -157,7 +160,7 @@ mod tests {
 
     #[test]
     fn fewest_breaks_come_before_fewest_roundings() {
-        // Taking row 1 first rounds once and then agrees; taking row 0 first breaks once.
+        // Row 1 first gives one rounding difference and then a match; row 0 first gives one break.
         let day = rows(&[(10, 109), (90, 99)]);
         assert_eq!(running_order(10, &day, 1), [1, 0]);
         assert_eq!(agreement(1, 1), Agreement::Rounded);

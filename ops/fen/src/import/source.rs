@@ -1,7 +1,7 @@
-//! The rows of a bank's CSV, one at a time, as its mapping reads them.
+//! Reads the rows of a bank's CSV file one at a time, according to its mapping.
 //!
-//! Nothing here talks to a ledger: a row is read, checked against the mapping and turned into numbers, or refused
-//! with its line, its column and what stands there.
+//! This module does not access a ledger. A row is read, validated against the mapping and parsed, or rejected
+//! with its line, column and cell content.
 
 use super::accounts::ImportedAccounts;
 use super::date::read_date;
@@ -26,39 +26,41 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 use uuid::Uuid;
 
-/// A row that lies further ahead of today has a mistyped year.
+/// A row dated more than this many days in the future is assumed to have a mistyped year.
 const DAYS_AHEAD_MAX: u64 = 366;
 
-/// A row that the mapping cannot read.
+/// A row that cannot be parsed with the mapping.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct BadRow {
-    /// Where it begins in the file, counted from 1.
+    /// The one-based line on which the row starts in the file.
     pub(crate) line: u64,
-    /// The column, and what is wrong there.
+    /// The column and the error in it.
     pub(crate) message: String,
-    /// What stands there, where it may be a title, a total or a note: nothing in it says that money moved on a day.
+    /// The row's text, if it may be a title, total or note, meaning that nothing in it indicates a dated
+    /// transaction.
     pub(crate) non_transaction_text: Option<String>,
 }
 
-/// A row that can be read.
+/// A successfully parsed row.
 pub(crate) struct ParsedRow {
     pub(crate) entry: ImportRow,
-    /// What it calls itself, and all that stands in it, where it may be no payment.
+    /// The row's summary kind and full text, if it may be a summary line instead of a payment.
     pub(crate) summary: Option<(SummaryKind, String)>,
 }
 
-/// The rows of one file.
+/// A reader of one file's rows.
 pub(crate) struct Source<'m> {
     table: Table<Box<dyn Read>>,
     parser: RowParser<'m>,
     rows: u64,
     skipped: u64,
-    /// What the first row in another currency says, and the first that the bank has not booked yet.
+    /// Descriptions of the first row in another currency, and of the first row that the bank has not booked
+    /// yet.
     foreign_currency_row: Option<String>,
     pending: Option<String>,
 }
 
-/// How cells become numbers.
+/// Parses cells into values.
 struct RowParser<'m> {
     mapping: &'m Mapping,
     form: AmountFormat,
@@ -69,15 +71,16 @@ struct RowParser<'m> {
     credit: Values,
     debit: Values,
     ledgers: Vec<(Values, u32)>,
-    /// The last day that a row can be of.
+    /// The latest date that a row may have.
     last_day: u32,
-    /// Where a currency stands that the mapping does not ask for, and the one that it states.
+    /// The index of a currency column that the mapping does not use, and the currency that the mapping
+    /// specifies.
     currency: Option<(usize, Currency)>,
 }
 
 impl<'m> Source<'m> {
-    /// Opens a file and finds the mapping's columns in it; `watch` sees the bytes as they are read, and `rows` were
-    /// read from other files before.
+    /// Opens a file and locates the mapping's columns. `wrap_reader` observes the bytes as they are read, and
+    /// `rows` is the number of rows read from earlier files.
     pub(crate) fn open(
         path: &Path,
         mapping: &'m Mapping,
@@ -122,7 +125,7 @@ impl<'m> Source<'m> {
         Ok(Self { table, parser, rows, skipped: 0, foreign_currency_row: None, pending: None })
     }
 
-    /// The next row, or what is wrong with it; `None` at the end.
+    /// Returns the next row or its error, or `None` at the end of the file.
     pub(crate) fn next(&mut self, accounts: &mut ImportedAccounts) -> Option<Result<ParsedRow, BadRow>> {
         loop {
             let row = match self.table.next_row() {
@@ -157,7 +160,7 @@ impl<'m> Source<'m> {
         }
     }
 
-    /// What a person should look at before the rows are posted.
+    /// Returns the warnings that the user should review before the rows are posted.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
         let specified = self.parser.currency.map_or("", |(_, currency)| currency.code());
         let foreign_currency_row = self.foreign_currency_row.as_ref().map(|row| {
@@ -169,12 +172,12 @@ impl<'m> Source<'m> {
         foreign_currency_row.into_iter().chain(pending)
     }
 
-    /// How many rows the mapping's `[[skip]]` rules took.
+    /// Returns the number of rows that the mapping's `[[skip]]` rules excluded.
     pub(crate) fn skipped(&self) -> u64 {
         self.skipped
     }
 
-    /// Shows every amount of the file to `seen`.
+    /// Passes every amount in the file to `seen`.
     pub(crate) fn scan_separators(mut self, seen: &mut SeparatorDetector) {
         let column_indices = &self.parser.column_indices;
         let columns = column_indices.amount.iter().flat_map(AmountColumns::columns);
@@ -186,7 +189,7 @@ impl<'m> Source<'m> {
                         seen.observe(row.cell(*column));
                     }
                 }
-                // The row's fault is named when it is read in earnest.
+                // This error is reported in the main pass.
                 Err(TableError::Columns { .. }) => {}
                 Ok(None) | Err(_) => return,
             }
@@ -236,12 +239,12 @@ impl RowParser<'_> {
             user_data: (self.parse_user_data(row, 0)?, self.parse_user_data(row, 1)?, self.parse_user_data(row, 2)?),
             key: self.key.key(row, day),
         };
-        // Last, so that a title above the rows names no account.
+        // Do this last, so that a title above the rows does not create an account.
         let account = accounts.find_or_add(&tidy(name), ledger, || self.account_ids(name))?;
         Ok(ImportRow { account, ..parse_row })
     }
 
-    /// Refuses what a spreadsheet has cut off in the columns that tell a row from every other.
+    /// Rejects a row if a spreadsheet has truncated a value in one of its key columns.
     fn check_key(&self, row: TableRow<'_>) -> Result<(), String> {
         let is_text_column = |column: &&usize| **column != self.key.date.0 && !self.key.amounts.contains(column);
         match self.key.columns.iter().filter(is_text_column).find(|column| is_scientific_notation(row.cell(**column))) {
@@ -250,7 +253,7 @@ impl RowParser<'_> {
         }
     }
 
-    /// The currency of a row, where it is another than the mapping's only one.
+    /// Returns a row's currency if it differs from the mapping's single currency.
     fn foreign_currency<'r>(&self, row: TableRow<'r>) -> Option<&'r str> {
         let (column, specified) = self.currency?;
         let cell = row.cell(column);
@@ -259,7 +262,7 @@ impl RowParser<'_> {
         is_other.then_some(cell)
     }
 
-    /// A sentence about a column.
+    /// Prefixes a message with a column's name or number.
     fn column_error(&self, index: usize, message: &str) -> String {
         match self.columns.get(index) {
             Some(name) => format!("column \"{name}\": {message}"),
@@ -278,8 +281,9 @@ impl RowParser<'_> {
         }
     }
 
-    /// Whether the row may be a title, a total or a note: there is no digit where the date stands, and where nothing
-    /// stands there, or what programs write for nothing, account or amount are missing too, or it calls itself a total.
+    /// Returns whether the row may be a title, total or note. That is the case if its date cell contains no
+    /// digit and, when that cell is empty or a null marker, the account or amount is also missing or the row
+    /// is labelled as a total.
     fn is_non_transaction(&self, row: TableRow<'_>) -> bool {
         let date = row.cell(self.column_indices.date);
         let has_amount = match &self.column_indices.amount {
@@ -303,14 +307,15 @@ impl RowParser<'_> {
             .ok_or_else(|| self.column_error(index, &format!("'{cell}' is not among ledger.values")))
     }
 
-    /// The id of an account, and those that it may have been opened under by earlier releases.
+    /// Returns an account's id, and the ids under which earlier releases may have opened it.
     fn account_ids(&self, name: &str) -> Result<(u128, Vec<u128>), String> {
         let invalid = |message: &str| Err(self.account_error(&format!("'{name}' {message}")));
         if is_scientific_notation(name) {
             return invalid(TRUNCATED_MESSAGE);
         }
         match (self.mapping.account.id, plain_number(name)) {
-            // Of an account that is a number, thousands signs and a zero behind the point are how a program wrote it.
+            // In a numeric account, thousands separators and a zero after the decimal point are formatting
+            // artefacts.
             (Some(AccountNaming::Number), numeric) => {
                 match numeric.map_or(Cow::Borrowed(name), |(digits, _)| digits).parse::<u64>() {
                     Ok(number) if number > 0 => Ok((u128::from(number), Vec::new())),
@@ -324,7 +329,7 @@ impl RowParser<'_> {
             )),
             (None | Some(AccountNaming::Derived), _) => {
                 let derived = |name: &str| derived_account(self.namespace, name);
-                // An IBAN is one account, in payment files and everywhere else.
+                // An IBAN maps to the same account in payment files and everywhere else.
                 let iban = lenient_iban(name);
                 let current_id = iban.unwrap_or_else(|| derived(&tidy(name)));
                 let spellings = legacy(name).into_iter().chain([tidy(name).into_owned()]);
@@ -385,7 +390,7 @@ impl RowParser<'_> {
                     self.parse_optional_amount(row, Some(*credit), form)?,
                     self.parse_optional_amount(row, Some(*debit), form)?,
                 ];
-                // Many banks fill the column that does not apply with zero.
+                // Many banks fill the unused column with zero.
                 match amounts {
                     [Some(amount), None | Some(0)] => Ok((amount, Side::Credit)),
                     [None | Some(0), Some(amount)] => Ok((amount, Side::Debit)),
@@ -397,7 +402,7 @@ impl RowParser<'_> {
         }
     }
 
-    /// The whole number for one of the three fields of user data; an empty cell is 0.
+    /// Parses the integer for one of the three user data fields. An empty cell is 0.
     fn parse_user_data<T: std::str::FromStr + Default>(&self, row: TableRow<'_>, field: usize) -> Result<T, String> {
         let Some(index) = self.column_indices.user_data[field] else { return Ok(T::default()) };
         let text = row.cell(index);
@@ -408,24 +413,26 @@ impl RowParser<'_> {
     }
 }
 
-/// What programs and spreadsheets leave where there is no value, or none that they can show.
+/// Returns whether a cell is empty, or a marker that programs and spreadsheets use for a missing or
+/// undisplayable value.
 fn is_null_marker(cell: &str) -> bool {
     cell.is_empty()
         || cell.starts_with('#')
         || ["-", "n/a", "na", "nan", "null", "none", "nil", "inf", "infinity"].contains(&&*folded(cell))
 }
 
-/// What to say of a number that a spreadsheet has cut.
+/// The error message for a number that a spreadsheet has truncated.
 const TRUNCATED_MESSAGE: &str = "was shortened by a spreadsheet; format the column as text there, and take the numbers from the bank's file again";
 
-/// An IBAN without spaces, and in groups of four as it is printed: earlier releases made an id of each.
+/// Returns an IBAN without spaces and in its printed groups of four. Earlier releases derived a different id
+/// from each.
 fn iban_spellings(name: &str) -> [String; 2] {
     let characters: Vec<char> = name.chars().filter(char::is_ascii_alphanumeric).collect();
     let groups: Vec<String> = characters.chunks(4).map(|group| group.iter().collect()).collect();
     [groups.concat(), groups.join(" ")]
 }
 
-/// The id of an account that the mapping names by any text.
+/// Derives the id of an account that the mapping identifies by arbitrary text.
 pub(crate) fn derived_account(namespace: Uuid, name: &str) -> u128 {
     Uuid::new_v5(&namespace, format!("account{KEY_SEPARATOR}{name}").as_bytes()).as_u128()
 }
@@ -455,7 +462,7 @@ fn key_form(mapping: &Mapping, signs: Option<Separators>, column_indices: &Colum
     }
 }
 
-/// How the mapping's amounts are written; `signs` are those that the file has shown.
+/// Returns the number format of the mapping's amounts. `signs` are the separators detected in the file.
 pub(crate) fn amount_form(mapping: &Mapping, signs: Option<Separators>) -> AmountFormat {
     let Some(amount) = &mapping.amount else { return AmountFormat::of(0) };
     let decimal = specified_decimal(mapping).or(signs.map(|signs| signs.decimal));
@@ -468,7 +475,8 @@ pub(crate) fn amount_form(mapping: &Mapping, signs: Option<Separators>) -> Amoun
     }
 }
 
-/// The decimal sign that the mapping states, or leaves over where it states the other for thousands.
+/// Returns the decimal separator that the mapping specifies, or implies by specifying the other one for
+/// thousands.
 pub(crate) fn specified_decimal(mapping: &Mapping) -> Option<char> {
     let amount = mapping.amount.as_ref()?;
     amount.decimal.or(match amount.thousands {

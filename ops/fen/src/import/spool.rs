@@ -1,9 +1,10 @@
-//! The rows of an import in the order of their days, whatever order the files have, in memory that does not grow.
+//! An external sort that orders an import's rows by day in bounded memory, whatever the order of the files.
 //!
-//! Rows are gathered into runs; each run is sorted and, where there are several, kept in a file beside the books; then
-//! the runs are merged. The rows can be gone through again and again, and nobody can change them in between.
+//! Rows are collected into runs. Each run is sorted and, if there are several, written to a file next to the
+//! ledger; the runs are then merged. The rows can be iterated repeatedly and cannot change in between.
 //!
-//! **Limits.** [`RUN_ROWS`] rows in memory, and one day of them. A run's file has some 150 bytes for each row.
+//! **Limits.** Memory holds [`RUN_ROWS`] rows plus the rows of one day. A run file takes about 150 bytes per
+//! row.
 
 use super::key::Key;
 use super::row::{ImportRow, Side};
@@ -15,13 +16,13 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
-/// Rows of a run: 40 MB or so.
+/// The number of rows per run, about 40 MB.
 const RUN_ROWS: usize = 1 << 17;
 
-/// Numbers of an entry in a run's file, before its key.
+/// The size of an entry's fixed fields in a run file, before its key.
 const HEAD_BYTES: usize = 16 * 7 + 12;
 
-/// See the module.
+/// An external sorter of import rows. See the module documentation.
 pub(crate) struct Spool {
     run: Vec<ImportRow>,
     run_rows: usize,
@@ -31,13 +32,13 @@ pub(crate) struct Spool {
 }
 
 impl Spool {
-    /// An empty one, whose files, should there be any, are in this directory.
+    /// Creates an empty spool that writes any temporary files to the given directory.
     pub(crate) fn new(parent_dir: Option<&Path>) -> Self {
         let parent_dir = parent_dir.map_or_else(std::env::temp_dir, Path::to_path_buf);
         Self { run: Vec::new(), run_rows: RUN_ROWS, parent_dir, directory: None, files: Vec::new() }
     }
 
-    /// Takes the next row.
+    /// Adds a row.
     pub(crate) fn push(&mut self, entry: ImportRow) -> Result<(), Failure> {
         self.run.push(entry);
         if self.run.len() < self.run_rows {
@@ -46,7 +47,7 @@ impl Spool {
         self.write_run().map_err(|error| self.failure(&error))
     }
 
-    /// No more rows come.
+    /// Finishes the input and sorts the last run.
     pub(crate) fn finish(&mut self) -> Result<(), Failure> {
         self.run.sort_by_key(sort_key);
         if self.files.is_empty() {
@@ -76,7 +77,7 @@ impl Spool {
         Ok(())
     }
 
-    /// All rows, the oldest day first, and those of a day in the order of the files.
+    /// Iterates over all rows, oldest day first and in file order within a day.
     pub(crate) fn rows(&self) -> Result<SpooledRows<'_>, Failure> {
         let mut rows =
             SpooledRows { memory: self.run.iter(), runs: Vec::new(), next: BinaryHeap::new(), spool: self };
@@ -91,12 +92,12 @@ impl Spool {
     }
 }
 
-/// What a run is sorted by.
+/// Returns the sort key of a row.
 fn sort_key(entry: &ImportRow) -> (u32, u64) {
     (entry.day, entry.number)
 }
 
-/// Goes through the rows of a [`Spool`].
+/// A merging iterator over the rows of a [`Spool`].
 pub(crate) struct SpooledRows<'s> {
     memory: std::slice::Iter<'s, ImportRow>,
     runs: Vec<BufReader<File>>,
@@ -104,7 +105,7 @@ pub(crate) struct SpooledRows<'s> {
     spool: &'s Spool,
 }
 
-/// The first row of a run that was not given yet.
+/// The first unconsumed row of a run.
 struct RunHead {
     entry: ImportRow,
     run: usize,
@@ -131,7 +132,7 @@ impl Ord for RunHead {
 }
 
 impl SpooledRows<'_> {
-    /// The next row.
+    /// Returns the next row.
     pub(crate) fn next(&mut self) -> Result<Option<ImportRow>, Failure> {
         if self.runs.is_empty() {
             return Ok(self.memory.next().cloned());

@@ -1,4 +1,5 @@
-//! Another bank's statement in CSV, read by a mapping: what an import would post, as entries of the other bank's.
+//! Reads another bank's CSV statement through a mapping, and returns what an import would post as that bank's
+//! statement entries.
 
 use super::check::check;
 use super::days::Days;
@@ -10,7 +11,7 @@ use fen_accounting::bank_statement::{BankEntry, BankStatement};
 use fen_terms::{Currency, Day};
 use std::path::Path;
 
-/// The statements of a file: one for each account that it names.
+/// Returns the statements in a file, one for each account that it names.
 pub(crate) fn statements(file: &Path, map: &Path) -> Result<Vec<BankStatement>, Failure> {
     let text = read_mapping(map)?;
     let mapping = Mapping::read(map, &text)?;

@@ -1,31 +1,33 @@
-//! Rows that move no money but tell what an account had, or what the rows above come to, with a day and an amount as if they did.
+//! Detects summary rows: balances or totals that have a date and an amount like a payment but move no money.
 //!
-//! Many banks end an export with the balances before and behind its rows; other systems end a list of accounts with their sum. A person
-//! who moves to Fen may post opening balances on purpose, though, and a shop may be called Total. So a row is left out where more than its
-//! name speaks for it: a closing balance stands in the file too, or the amount is what the others come to.
+//! Many banks end an export with the opening and closing balances, and other systems end a list of accounts
+//! with their sum. However, a user migrating to Fen may post opening balances on purpose, and a shop may be
+//! called Total. A row is therefore skipped only with evidence beyond its label: the file also has a closing
+//! balance, or the amount equals the sum of the other rows.
 
 use super::report::SkippedLine;
 use super::row::{ImportRow, Side};
 use fen_tabular::is_total_label;
 
-/// Rows that are kept aside until all of the file is known; of more, every further one is an ordinary row.
+/// Maximum number of candidate rows held back until the whole file is read. Any further ones are treated as
+/// ordinary rows.
 const CANDIDATES_MAX: usize = 10_000;
 
-/// The longest name of a total.
+/// Maximum length of a total's label.
 const TOTAL_BYTES_MAX: usize = 12;
 
-/// What a row may tell instead of a payment.
+/// The kind of a summary row.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum SummaryKind {
-    /// What the account had before the rows.
+    /// The account's balance before the rows.
     Opening,
-    /// What it had behind them.
+    /// The account's balance after the rows.
     Closing,
-    /// What they come to.
+    /// The sum of the rows.
     Total,
 }
 
-/// What balances before the rows are called.
+/// Labels of opening balances.
 const OPENING_LABELS: [&str; 38] = [
     "opening balance",
     "starting balance",
@@ -67,7 +69,7 @@ const OPENING_LABELS: [&str; 38] = [
     "繰越残高",
 ];
 
-/// What balances behind them are called.
+/// Labels of closing balances.
 const CLOSING_LABELS: [&str; 35] = [
     "closing balance",
     "ending balance",
@@ -106,10 +108,10 @@ const CLOSING_LABELS: [&str; 35] = [
     "翌月繰越",
 ];
 
-/// What a cell calls its row, if that is no payment.
+/// Returns the summary kind that a cell's label indicates, if any.
 pub(crate) fn summary_kind(cell: &str) -> Option<SummaryKind> {
     let cell = cell.trim_end_matches([':', '：', ' ']);
-    // Most cells end here: this is asked of every one.
+    // Fast path: this runs for every cell, and most return here.
     if !(3..=40).contains(&cell.len()) || !cell.starts_with(char::is_alphabetic) {
         return None;
     }
@@ -123,7 +125,7 @@ pub(crate) fn summary_kind(cell: &str) -> Option<SummaryKind> {
     (cell.len() <= TOTAL_BYTES_MAX && is_total_label(cell)).then_some(SummaryKind::Total)
 }
 
-/// What the rows of a file come to, and those that may tell it.
+/// The totals of a file's rows, and the candidate summary rows.
 #[derive(Default)]
 pub(crate) struct SummaryDetector {
     rows: Vec<(SummaryKind, ImportRow, String)>,
@@ -133,7 +135,7 @@ pub(crate) struct SummaryDetector {
 }
 
 impl SummaryDetector {
-    /// Takes in what an ordinary row moves.
+    /// Adds an ordinary row to the totals.
     pub(crate) fn observe(&mut self, entry: &ImportRow) {
         self.count += 1;
         let is_debit = entry.side == Side::Debit || entry.amount < 0;
@@ -141,7 +143,7 @@ impl SummaryDetector {
         *sum = sum.saturating_add(entry.amount.saturating_abs());
     }
 
-    /// Keeps a row aside; gives it back where there are too many.
+    /// Holds back a candidate row, or returns it if there are too many.
     pub(crate) fn hold_back(&mut self, kind: SummaryKind, entry: ImportRow, text: String) -> Option<ImportRow> {
         if self.rows.len() >= CANDIDATES_MAX {
             return Some(entry);
@@ -150,13 +152,14 @@ impl SummaryDetector {
         None
     }
 
-    /// At the end of the file: rows that move money after all, and those that are passed over, with the accounts that they name.
+    /// Classifies the candidates at the end of the file. Returns the rows that are real transactions, and the
+    /// skipped rows with their accounts.
     pub(crate) fn finish(self) -> (Vec<ImportRow>, Vec<(u32, SkippedLine)>) {
         let has_closing = self.rows.iter().any(|(kind, ..)| *kind == SummaryKind::Closing);
         let sums = [self.credits, self.debits, (self.credits - self.debits).abs()];
         let is_summary = |kind: SummaryKind, entry: &ImportRow| match kind {
             SummaryKind::Opening | SummaryKind::Closing => has_closing && self.count > 0,
-            // One payment is its own sum.
+            // A single payment trivially equals the sum.
             SummaryKind::Total => {
                 self.count > 1 && entry.amount != 0 && sums.contains(&entry.amount.saturating_abs())
             }
@@ -195,7 +198,7 @@ mod tests {
         }
     }
 
-    /// The lines that are passed over, of rows with what they are called and what they move.
+    /// Returns the lines that are skipped among rows given as label and amount.
     fn skipped_lines(rows: &[(&str, i128)]) -> Vec<u64> {
         let mut sums = SummaryDetector::default();
         for ((name, amount), line) in rows.iter().zip(1..) {

@@ -1,6 +1,7 @@
-//! The books that an import goes into, with what only an import asks of them.
+//! The target ledger of an import, with the queries that only imports need.
 //!
-//! Both kinds answer alike: a row that is there already answers `exists`, with the stamp that it has there.
+//! A local ledger and a cluster behave identically: an existing row returns `exists` with its stored
+//! timestamp.
 
 use super::report::date_text;
 use super::timestamps::BookedUntil;
@@ -13,7 +14,7 @@ use serde_json::Value;
 use std::ops::Deref;
 use std::sync::Arc;
 
-/// See the module.
+/// The target ledger of an import. See the module documentation.
 pub(crate) struct ImportTarget(pub(crate) Arc<dyn fen_connection::Connection>);
 
 impl Deref for ImportTarget {
@@ -25,7 +26,7 @@ impl Deref for ImportTarget {
 }
 
 impl ImportTarget {
-    /// How far the books are: nothing can be booked before that.
+    /// Returns the ledger's latest timestamps, before which nothing can be booked.
     pub(crate) fn booked_until(&self) -> Result<BookedUntil, Failure> {
         let direction = Direction::NewestFirst;
         let accounts = AccountSearch { direction, limit: 1, ..AccountSearch::default() };
@@ -43,20 +44,20 @@ impl ImportTarget {
         })
     }
 
-    /// The bank's day, as `2026-03-02`; none before the first loan event or day-end.
+    /// Returns the business date, such as `2026-03-02`, or `None` before the first loan event or day-end.
     pub(crate) fn business_date(&self) -> Result<Option<String>, Failure> {
         let date = self.day_end_status()?.business_date;
         Ok(date.and_then(|date| u32::try_from(date.get()).ok()).map(date_text))
     }
 
-    /// Carries out a command of `fen exec`, and gives the reply.
+    /// Executes a `fen exec` command and returns the reply.
     pub(crate) fn execute(&self, command: &Value) -> Result<Value, Failure> {
         let reply = self.execute_line(&command.to_string())?;
         serde_json::from_str(&reply)
             .map_err(|error| Failure::unreachable(format!("the answer cannot be read: {error}")))
     }
 
-    /// Changes accounts' limits, and gives the statuses.
+    /// Changes account limits and returns the statuses.
     pub(crate) fn set_limits(&self, changes: &[LimitChange]) -> Result<Vec<String>, Failure> {
         if changes.is_empty() {
             return Ok(Vec::new());
@@ -67,7 +68,7 @@ impl ImportTarget {
         Ok(outcomes.iter().map(|outcome| outcome.status.name().to_owned()).collect())
     }
 
-    /// Carries out a command about deposits and what is agreed on accounts, and gives the statuses.
+    /// Executes a deposit or account agreement command and returns the statuses.
     pub(crate) fn execute_agreements(&self, command: &AgreementCommand) -> Result<Vec<&'static str>, Failure> {
         let Reply::Agreements(outcomes) = self.0.execute(Body::Agreements(command.encode()))? else {
             return Err(Failure::unreachable("the books answered something else than agreements"));
@@ -75,7 +76,8 @@ impl ImportTarget {
         Ok(outcomes.iter().map(|outcome| outcome.status.name()).collect())
     }
 
-    /// Of the whole ledger; a cluster has none over all shards, `fen verify --endpoint` tells theirs.
+    /// Returns the digest of the whole ledger. A cluster has none across shards; `fen verify --endpoint`
+    /// prints one per shard.
     pub(crate) fn digest(&self) -> Result<Option<String>, Failure> {
         Ok(self.digest_of_all()?.map(|digest| HEXLOWER.encode(&digest)))
     }

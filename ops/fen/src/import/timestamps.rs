@@ -1,8 +1,8 @@
-//! When rows are booked: on their own day, or as soon after it as the books still take them.
+//! Assigns posting timestamps to rows: on the row's own day, or as soon after it as the ledger still allows.
 //!
-//! A ledger's stamps only rise, and a business date that is closed stays as it was. So a row that is older than the last
-//! entry of the books is booked right behind that entry, and its own day is kept beside it, in the field of user data that
-//! the mapping leaves free.
+//! A ledger's timestamps only increase, and a closed business date cannot change. A row older than the
+//! ledger's last entry is therefore posted right after that entry, and its original day is stored in the user
+//! data field that the mapping leaves free.
 
 use super::mapping::UserDataRule;
 use fen_book::{Timestamp, Transfer};
@@ -10,18 +10,20 @@ use fen_book::{Timestamp, Transfer};
 const NANOSECONDS_PER_SECOND: u64 = 1_000_000_000;
 const NANOSECONDS_PER_DAY: u64 = 86_400 * NANOSECONDS_PER_SECOND;
 
-/// What the books have already.
+/// The latest timestamps already in the ledger.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct BookedUntil {
-    /// The stamp of the newest account.
+    /// The timestamp of the newest account.
     pub(crate) accounts: Timestamp,
-    /// The stamp of the newest transfer, or the last one of the business dates that are closed.
+    /// The timestamp of the newest transfer, or the last timestamp of the closed business dates.
     pub(crate) transfers: Timestamp,
-    /// Whether nothing can be booked but now: days are closed, and where is not known.
+    /// Whether rows can be posted only at the current time, because days are closed and the boundary is
+    /// unknown.
     pub(crate) only_now: bool,
 }
 
-/// Gives stamps: the accounts of a day bear the nanoseconds of its first second, its rows those after it.
+/// Generates timestamps. A day's accounts use the nanoseconds of its first second, and its rows use those
+/// after it.
 #[derive(Debug)]
 pub(crate) struct TimestampGenerator {
     day: u32,
@@ -31,12 +33,12 @@ pub(crate) struct TimestampGenerator {
 }
 
 impl TimestampGenerator {
-    /// For books with these entries.
+    /// Creates a generator for a ledger with the given latest timestamps.
     pub(crate) fn new(until: BookedUntil) -> Self {
         Self { day: 0, accounts: 0, transfers: 0, until }
     }
 
-    /// The rows to come are of this day.
+    /// Sets the day of the following rows.
     pub(crate) fn set_day(&mut self, day: u32) {
         if self.day != day {
             (self.day, self.accounts, self.transfers) = (day, 0, 0);
@@ -47,30 +49,30 @@ impl TimestampGenerator {
         u64::from(self.day) * NANOSECONDS_PER_DAY
     }
 
-    /// The stamp of the day's next account, by the file alone.
+    /// Returns the timestamp of the day's next account, based on the file alone.
     pub(crate) fn next_account(&mut self) -> Timestamp {
         self.accounts += 1;
         Timestamp::new(self.midnight() + self.accounts - 1)
     }
 
-    /// The stamp of the day's next row, by the file alone.
+    /// Returns the timestamp of the day's next row, based on the file alone.
     pub(crate) fn next_transfer(&mut self) -> Timestamp {
         self.transfers += 1;
         Timestamp::new(self.midnight() + NANOSECONDS_PER_SECOND + self.transfers - 1)
     }
 }
 
-/// The first stamp behind this one.
+/// Returns the timestamp immediately after `timestamp`.
 pub(crate) fn after(timestamp: Timestamp) -> Timestamp {
     Timestamp::new(timestamp.get().saturating_add(1))
 }
 
-/// The calendar's day of a stamp, since 1970-01-01.
+/// Returns the calendar day of a timestamp, in days since 1970-01-01.
 fn day_of(timestamp: Timestamp) -> u64 {
     timestamp.get() / NANOSECONDS_PER_DAY
 }
 
-/// The field of user data in which a row's own day is kept.
+/// The user data field that stores a row's original day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum DayField {
     /// `user_data_32`
@@ -84,7 +86,7 @@ pub(crate) enum DayField {
 }
 
 impl DayField {
-    /// The smallest one that a mapping leaves free.
+    /// Returns the smallest field that a mapping leaves free.
     pub(crate) fn free_in(rule: &UserDataRule) -> Self {
         match (&rule.short, &rule.long, &rule.wide) {
             (None, _, _) => Self::Short,
@@ -94,7 +96,7 @@ impl DayField {
         }
     }
 
-    /// The transfer with this day in the field; 0 clears it.
+    /// Returns the transfer with `day` stored in the field. Zero clears it.
     pub(crate) fn with_day(self, transfer: Transfer, day: u32) -> Transfer {
         match self {
             Self::Short => Transfer { user_data_32: day, ..transfer },
@@ -104,7 +106,8 @@ impl DayField {
         }
     }
 
-    /// Whether a transfer of the books is of this day: it says so, or it was booked on it.
+    /// Returns whether a transfer in the ledger belongs to this day, by its stored day or else by its posting
+    /// date.
     pub(crate) fn belongs_to_day(self, transfer: &Transfer, day: u32) -> bool {
         let stored_day = match self {
             Self::Short => u128::from(transfer.user_data_32),

@@ -1,4 +1,5 @@
-//! `fen loan prepay`, `charge`, `waive`, `reschedule` and `sell`: what changes a loan's schedule, or what is owed.
+//! `fen loan prepay`, `charge`, `waive`, `reschedule` and `sell`: operations that change a loan's schedule or
+//! the amount owed.
 
 use super::operations::{LoanAmount, LoanEventOptions, send_event, fetch_loan};
 use crate::exit::{Exit, Failure};

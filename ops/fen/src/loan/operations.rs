@@ -1,4 +1,4 @@
-//! `fen loan disburse`, `repay`, `refund`, `write-off` and `recover`: what a clerk does to a loan.
+//! `fen loan disburse`, `repay`, `refund`, `write-off` and `recover`: staff operations on a loan.
 
 use super::LoanResponse;
 use crate::books::LedgerArguments;
@@ -132,7 +132,8 @@ pub(super) struct LoanAmount {
 }
 
 impl LoanAmount {
-    /// Sends an event with this amount and these fields; `said` puts the amount and the loan into words.
+    /// Sends a loan event with this amount and these fields. `message` builds the confirmation message from
+    /// the amount and the loan id.
     pub(super) fn send(
         &self,
         options: &LoanEventOptions,
@@ -163,23 +164,24 @@ pub(super) struct LoanEventOptions {
 }
 
 impl LoanEventOptions {
-    /// The books that are named.
+    /// Opens the specified ledger.
     pub(super) fn open(&self) -> Result<Arc<dyn Connection>, Failure> {
         self.books.open()
     }
 }
 
-/// A loan as it stands.
+/// Returns a loan's current state.
 pub(super) fn fetch_loan(connection: &dyn Connection, loan: u128) -> Result<LoanResponse, Failure> {
     connection.loan(loan)?.ok_or_else(|| super::not_found(loan))
 }
 
-/// The currency of a loan, by its account.
+/// Returns a loan's currency, taken from its account.
 fn ledger_of(connection: &dyn Connection, loan: &LoanResponse) -> Result<u32, Failure> {
     Ok(account(connection, id(&loan.account_id).map_err(Failure::unreachable)?)?.ledger.get())
 }
 
-/// Refuses a day far from today's as the first of new books: it becomes their business date, and no date can be taken back.
+/// Rejects a date far from today as the first date of a new ledger, because it becomes the business date,
+/// which cannot be moved back.
 fn check_first_business_date(on: Day) -> Result<(), Failure> {
     let (today, _) = fen_workflows::files::now(&fen_payments::rules::Rules::default());
     let Some(reason) = fen_workflows::first_day::implausibility(on, today) else { return Ok(()) };
@@ -337,7 +339,7 @@ pub(crate) fn refund(arguments: &Refund, json: bool) -> Result<Exit, Failure> {
     send_event(connection.as_ref(), (arguments.loan, &arguments.event), fields, &message, json)
 }
 
-/// Sends an event of a loan with these fields, and says what was done.
+/// Sends a loan event with these fields and prints a confirmation.
 pub(super) fn send_event(
     connection: &dyn Connection,
     (loan, options): (u128, &LoanEventOptions),

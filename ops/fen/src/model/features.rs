@@ -1,4 +1,4 @@
-//! Features as they come: a JSON object a line, or the rows of a CSV.
+//! Reads features from JSON lines or from the rows of a CSV file.
 
 use crate::exit::Failure;
 use crate::lines::{LINE_SIZE_MAX, LineRead, next_line};
@@ -11,20 +11,20 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
-/// The answer to a line that cannot be read.
+/// The JSON output for a line that cannot be parsed.
 #[derive(Serialize)]
 pub(crate) struct ErrorJson<'a> {
     pub(crate) error: &'a LineErrors,
 }
 
-/// A row of features, with the score that it should have where a column tells that.
+/// A row of features, with its expected score if a column provides one.
 pub(super) struct Row {
     pub(super) line: u64,
     pub(super) features: Result<Features, LineErrors>,
     pub(super) expected: Option<Points>,
 }
 
-/// Which columns are no features.
+/// The columns that are not features.
 pub(super) struct ExtraColumns<'a> {
     pub(super) ignored: &'a [String],
     pub(super) expected: Option<&'a str>,
@@ -37,14 +37,14 @@ impl ExtraColumns<'_> {
     }
 }
 
-/// The rows of a file.
+/// A reader for the rows of a file.
 pub(super) enum Source<'s> {
     Lines(Box<LineSource<'s>>),
     Table(Box<TableSource<'s>>),
 }
 
 impl<'s> Source<'s> {
-    /// Opens a file: with `{` at its beginning it has objects, else it is a CSV.
+    /// Opens a file as JSON lines if it starts with `{`, and as CSV otherwise.
     pub(super) fn open(path: &Path, schema: &'s Schema, extra_columns: ExtraColumns<'s>) -> Result<Self, Failure> {
         let read_failure = |error| Failure::unreachable(format!("{} cannot be read: {error}", path.display()));
         let mut input = BufReader::new(TextReader::new(File::open(path).map_err(read_failure)?, None));
@@ -74,7 +74,7 @@ impl<'s> Source<'s> {
         Ok(Self::Table(Box::new(TableSource { table, reader, columns, expected, separators })))
     }
 
-    /// The next row; `None` at the end.
+    /// Returns the next row, or `None` at the end.
     pub(super) fn next(&mut self) -> Result<Option<Row>, Failure> {
         match self {
             Self::Lines(lines) => lines.next(),
@@ -83,7 +83,7 @@ impl<'s> Source<'s> {
     }
 }
 
-/// Which column is which feature. Spaces in a name count as the underscores that `LightGBM` makes of them.
+/// Maps columns to features. Spaces in a name match the underscores that `LightGBM` replaces them with.
 fn columns(header: &[String], schema: &Schema, extra_columns: &ExtraColumns) -> Result<Vec<(usize, usize)>, String> {
     let find_folded = |name: &str| {
         let folded_name = folded(name);
@@ -123,7 +123,7 @@ fn columns(header: &[String], schema: &Schema, extra_columns: &ExtraColumns) -> 
     Ok(columns)
 }
 
-/// Objects, one a line.
+/// A reader for JSON objects, one per line.
 pub(super) struct LineSource<'s> {
     input: BufReader<TextReader<File>>,
     reader: FeatureReader<'s>,
@@ -179,21 +179,21 @@ impl LineSource<'_> {
     }
 }
 
-/// Rows of a CSV.
+/// A reader for CSV rows.
 pub(super) struct TableSource<'s> {
     table: Table<BufReader<TextReader<File>>>,
     reader: FeatureReader<'s>,
-    /// The column, and the feature's place.
+    /// Pairs of column index and feature index.
     columns: Vec<(usize, usize)>,
     expected: Option<usize>,
-    /// Before decimals and between thousands.
+    /// The decimal and thousands separators.
     separators: Separators,
 }
 
-/// Rows that are looked at for the signs of numbers.
+/// Number of rows sampled to detect the number separators.
 const SAMPLE_ROWS: usize = 1_024;
 
-/// The signs that the numbers of a file show; a point where none does.
+/// Detects the separators used by a file's numbers. Defaults to a decimal point.
 fn separators(
     path: &Path,
     form: &TableConfig,
@@ -217,7 +217,7 @@ fn separators(
     Ok(detected?.unwrap_or(point))
 }
 
-/// What programs write into a cell where a number is not known.
+/// Common placeholders for a missing number.
 const MISSING: [&str; 6] = ["", "NaN", "nan", "NA", "null", "NULL"];
 
 impl TableSource<'_> {

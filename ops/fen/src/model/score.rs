@@ -1,4 +1,4 @@
-//! `fen model score`: a model's score for each row of a file.
+//! `fen model score`: scores each row of a file with a model.
 
 use super::features::{ExtraColumns, ErrorJson, Row, Source};
 use crate::exit::{Exit, Failure, print_stdout};
@@ -36,7 +36,7 @@ pub(super) struct Arguments {
     reasons: u8,
 }
 
-/// What moved a score.
+/// One feature's contribution to a score.
 #[derive(Serialize, Debug)]
 pub(crate) struct ReasonJson<'a> {
     pub(crate) feature: &'a str,
@@ -57,10 +57,10 @@ impl<'a> ReasonJson<'a> {
         }
     }
 
-    /// As `income 1200 (-0.31)`.
+    /// Formats the reason like `income 1200 (-0.31)`.
     pub(crate) fn to_text(&self) -> String {
         let sign = if self.points.starts_with('-') { "" } else { "+" };
-        // Three decimals are enough for people.
+        // Three decimals are enough for display.
         let end = self.points.find('.').map_or(self.points.len(), |point| point + 4);
         let points = self.points.get(..end).unwrap_or(&self.points);
         let name = self.words.unwrap_or(self.feature);
@@ -79,10 +79,10 @@ struct ScoreJson<'a> {
     features: String,
 }
 
-/// How far a score may be from the one that is expected, in units of 10^-10.
+/// Maximum deviation from the expected score, in units of 10^-10.
 const TOLERANCE: u64 = 10_000;
 
-/// What came out of all rows.
+/// Totals over all rows.
 #[derive(Default)]
 struct Tally {
     rows: u64,
@@ -151,7 +151,7 @@ fn score_row<'a>(
     })
 }
 
-/// A line of JSON.
+/// Serializes a value as one line of JSON.
 pub(crate) fn to_line(value: &impl Serialize) -> Result<String, Failure> {
     let line = serde_json::to_string(value);
     line.map(|line| line + "\n").map_err(|error| Failure::rejected(format!("the answer is not JSON: {error}")))

@@ -1,4 +1,4 @@
-//! How models do: approval rates by month, loans and bad loans by score, first-time borrowers, drift.
+//! Model performance: approval rates by month, loans and bad loans by score, first-time borrowers, and drift.
 
 use crate::exit::Failure;
 use crate::print::{self, Column, count};
@@ -7,16 +7,16 @@ use fen_connection::{ConnectionError, Connection, question};
 use fen_json::report::models::{BandReport, LoansReport, ModelReport, MonthReport};
 use fen_workflows::formatting;
 
-/// All models that decided anything.
+/// Returns the reports of all models that have made a decision.
 pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure> {
     match books.run_report(question::Models(())) {
-        // A cluster of an earlier release has no decisions.
+        // A cluster of an earlier release does not support decisions.
         Err(ConnectionError::Rejected(_)) => Ok(Vec::new()),
         found => Ok(found?.into_iter().flatten().collect()),
     }
 }
 
-/// A model in words.
+/// Formats a model's report as text.
 pub(super) fn to_text(model: &ModelReport) -> String {
     let ledger = model.ledger;
     let short = model.model.get(..12).unwrap_or(&model.model);
@@ -36,7 +36,7 @@ pub(super) fn to_text(model: &ModelReport) -> String {
     )
 }
 
-/// The usual reading of a population stability index.
+/// Returns the conventional interpretation of a population stability index.
 fn interpret_drift(index: &str) -> &'static str {
     match index.parse::<f64>() {
         Ok(index) if index < 0.1 => "steady",

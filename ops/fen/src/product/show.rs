@@ -1,4 +1,4 @@
-//! `fen product show`: a product as a file that could be put again, each term with whose word it is.
+//! `fen product show`: prints a product as a file that can be submitted again, with the source of each term.
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -48,7 +48,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// The product as TOML: what it states, then what holds because it states nothing, then what each loan states.
+/// Renders the product as TOML: its explicit terms, then the defaults that apply, then the terms that each
+/// loan sets.
 fn to_toml(product: &Product) -> String {
     let mut out = format!("id = \"{}\"\nledger = {}\n", product.id, product.ledger.get());
     let terms = terms(product);
@@ -69,7 +70,7 @@ fn to_toml(product: &Product) -> String {
     out
 }
 
-/// A term that each loan states, and what holds for one that does not.
+/// Describes a term that each loan sets, and what applies if a loan omits it.
 pub(super) fn describe_per_loan_term(term: &Term) -> String {
     match (&term.value, term.name) {
         (Some(_), "annual_rate") => {
@@ -81,7 +82,7 @@ pub(super) fn describe_per_loan_term(term: &Term) -> String {
     }
 }
 
-/// A term's value as TOML writes it.
+/// Formats a term's value as TOML.
 pub(super) fn value(term: &Term) -> String {
     term.value.as_ref().map(toml).unwrap_or_default()
 }
@@ -94,7 +95,7 @@ fn toml(value: &Value) -> String {
             let fields = fields.iter().map(|(name, value)| format!("{name} = {}", toml(value)));
             format!("{{ {} }}", join(fields.collect()))
         }
-        // Texts, numbers and truth values are written alike in both; there is no null among terms.
+        // Strings, numbers and booleans are written the same way in JSON and TOML, and no term is null.
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => value.to_string(),
     }
 }

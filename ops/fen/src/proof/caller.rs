@@ -1,4 +1,4 @@
-//! Who asked for something, and who let them, as a file that proves it: see `fen_proof::excerpt`.
+//! Proofs of who requested an operation and who approved it. See `fen_proof::excerpt`.
 
 use super::check::{digest_json, transfer_of};
 use super::stored::StoredDigest;
@@ -31,12 +31,12 @@ pub(super) struct LoanEvent {
 }
 
 impl LoanEvent {
-    /// The loan, where one is named.
+    /// Returns the loan, if one is specified.
     pub(super) fn loan(&self) -> Option<u128> {
         self.loan
     }
 
-    /// What the event posted last, among the loan's postings, newest first.
+    /// Returns the event's latest posting. `postings` are the loan's postings, newest first.
     pub(super) fn transfer(&self, loan: u128, postings: &[Transfer]) -> Result<TransferId, Failure> {
         let event_name = self.event.as_deref().unwrap_or_default();
         let found = postings.iter().find(|posting| event_of(posting) == Some(event_name));
@@ -52,7 +52,7 @@ fn event_of(posting: &Transfer) -> Option<&'static str> {
     LOAN_OPS.get(usize::from(op_index)).copied()
 }
 
-/// The file, from the records as the books tell them.
+/// Builds the proof file from the ledger's records.
 pub(super) fn excerpt(
     first: u64,
     records: &[Transfer],
@@ -66,20 +66,20 @@ pub(super) fn excerpt(
     Ok(Excerpt { first, records, path, note: stored.note }.to_text())
 }
 
-/// History has no name near the transfer.
+/// Returns the error for a transfer with no caller recorded near it.
 pub(super) fn no_caller_recorded(name: &str) -> Failure {
     Failure::rejected(format!("history names nobody who asked for {name}")).help(
         "prove it alone, without --who; names are recorded since the second release, of callers who have one",
     )
 }
 
-/// What an excerpt says.
+/// The contents of an excerpt.
 pub(super) struct ExcerptReport {
-    /// As history has it; `None` where no name is among the records.
+    /// The caller as recorded in history, or `None` if the records contain no name.
     requested_by: Option<String>,
-    /// What was asked for: the last record, with what the same loan event posted before it.
+    /// The requested transfers: the last record, and the earlier postings of the same loan event.
     transfers: Vec<Transfer>,
-    /// The order instead, where it moved no money.
+    /// The operation instead, if it moved no money.
     order: Option<Value>,
     /// The number of the last record.
     index: u64,
@@ -96,7 +96,7 @@ impl ExcerptReport {
             write_non_money(&mut text, &order);
             serde_json::from_str(&text).unwrap_or(Value::Null)
         });
-        // The postings of one event are linked up to its last one.
+        // The postings of one event are linked, up to the last one.
         let is_linked =
             |record: &&Transfer| record.is_transfer() && record.flags.contains(TransferFlags::LINKED);
         let same_event =
@@ -132,7 +132,7 @@ impl ExcerptReport {
         })
     }
 
-    /// An order with its fields, by the names that `fen exec` has for them.
+    /// Formats an operation and its fields, under their names in `fen exec`.
     fn describe_operation(&self, order: &Value, history: &str) -> String {
         let requested_by = self.requested_by.as_deref().map(|name| format!("asked for by {}\n", format_requester(Some(name))));
         let mut describe = format!(
@@ -157,7 +157,7 @@ impl ExcerptReport {
         describe
     }
 
-    /// `about` says which history it is.
+    /// Formats the excerpt as text. `history` describes the signed history.
     pub(super) fn describe(&self, history: &str) -> String {
         if let Some(order) = &self.order {
             return self.describe_operation(order, history);

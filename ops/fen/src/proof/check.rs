@@ -1,4 +1,4 @@
-//! `fen proof check`: what a file proves, with nothing but a public key.
+//! `fen proof check`: verifies a file using only a public key, and reports what it proves.
 
 use super::caller::ExcerptReport;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -65,7 +65,7 @@ fn rejected(path: &Path, reason: &dyn Display) -> Failure {
 }
 
 impl Arguments {
-    /// The file must be about the digest that the caller holds, if one was named.
+    /// Checks that the file is based on the digest that the caller supplied, if any.
     fn require_digest(&self, key: &PublicKey, digests: &[&Digest]) -> Result<(), Failure> {
         let Some(path) = &self.digest else { return Ok(()) };
         let expected = Digest::open(&super::read(path)?, key).map_err(|error| rejected(path, &error))?;

@@ -1,4 +1,4 @@
-//! `fen proof digest`: the history as of now, signed.
+//! `fen proof digest`: signs a digest of the current history.
 
 use super::stored;
 use super::shards::Shards;
@@ -84,7 +84,7 @@ pub(super) fn signing_key(path: &Path) -> Result<SigningKey, Failure> {
     })
 }
 
-/// Signs the history as of now, and keeps the note beside the books.
+/// Signs the current history and stores the signed note in the data directory.
 pub(super) fn sign_and_store(
     ledger: &Ledger,
     directory: &Path,
@@ -98,7 +98,7 @@ pub(super) fn sign_and_store(
     Ok((digest, note))
 }
 
-/// Signs a history as it was told.
+/// Signs a digest of the given history head.
 pub(super) fn sign_head(
     head: &HistoryHead,
     key: &SigningKey,
@@ -106,7 +106,7 @@ pub(super) fn sign_head(
 ) -> Result<(Digest, String), Failure> {
     let digest = digest_of(head, key.public().name(), shard);
     let note = digest.sign(key);
-    // What cannot be checked must not be given away: totals that differ, for one.
+    // Never publish a digest that fails verification, for example because its totals do not balance.
     Digest::open(&note, key.public()).map_err(|error| Failure::rejected(error.to_string()))?;
     Ok((digest, note))
 }

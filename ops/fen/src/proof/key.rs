@@ -1,4 +1,4 @@
-//! `fen proof key`: a new pair of keys.
+//! `fen proof key`: generates a new key pair.
 
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;

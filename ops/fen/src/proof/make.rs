@@ -1,4 +1,5 @@
-//! `fen proof make`: an inclusion proof for a transfer or an order that moved no money, or a consistency proof between two digests.
+//! `fen proof make`: creates an inclusion proof for a transfer or a non-monetary operation, or a consistency
+//! proof between two digests.
 
 use super::digest::{sign_and_store, signing_key};
 use super::stored::{self, StoredDigest};
@@ -95,16 +96,16 @@ fn missing_subject() -> Failure {
     Failure::usage("name a transfer, an order, a loan and its event, or two digests")
 }
 
-/// Postings of a loan that are looked through for an event, the newest.
+/// Number of a loan's most recent postings that are searched for an event.
 const POSTINGS_MAX: u32 = fen_ledger::statement::LINES_MAX;
 
 impl Arguments {
-    /// Whether who asked is to be proved, too.
+    /// Returns whether the caller's identity is to be proved too.
     pub(super) fn includes_caller(&self) -> bool {
         self.who || self.event.loan().is_some()
     }
 
-    /// What is to be proved; `postings` are those of a loan, newest first.
+    /// Builds the proof request. `postings` returns a loan's postings, newest first.
     fn proof_request(
         &self,
         postings: impl Fn(u128) -> Result<Vec<Transfer>, Failure>,
@@ -171,14 +172,14 @@ fn digest_for(ledger: &Ledger, data: &Path, arguments: &Arguments) -> Result<Sto
     })
 }
 
-/// The root that the books have must be the digest's: a proof against another would prove nothing.
+/// Checks that the ledger's root matches the digest's. A proof against a different root would be worthless.
 fn check_root(tree: &mut RecordTree<'_>, digest: &Digest) -> Result<(), Failure> {
     let size = digest.head.size;
     let root = tree.root(size).map_err(|error| ledger_stopped(&error))?;
     if root == Some(digest.head.root) { Ok(()) } else { Err(history_mismatch(digest, root, tree.size())) }
 }
 
-/// The books have another root where the digest ends, or fewer records.
+/// Returns the error for a ledger that has a different root at the digest's size, or fewer records.
 pub(super) fn history_mismatch(digest: &Digest, root: Option<TreeHash>, records: u64) -> Failure {
     let (size, origin) = (digest.head.size, &digest.origin);
     let message = match root {
@@ -194,13 +195,13 @@ pub(super) fn history_mismatch(digest: &Digest, root: Option<TreeHash>, records:
     Failure::rejected(message).help("run `fen verify`, and keep the digest as evidence")
 }
 
-/// The record came after the digest.
+/// Returns the error for a record that is newer than the digest.
 pub(super) fn not_covered(name: &str, index: u64, size: u64) -> Failure {
     Failure::rejected(format!("{name} is record {index}, the digest covers the {size} records before it"))
         .help("sign a newer digest with `fen proof digest`, or give --key to sign one now")
 }
 
-/// An order that moved no money, with all records that tell it.
+/// Creates the proof for a non-monetary operation, with all of its records.
 fn order(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Result<String, Failure> {
     let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
     let found = tree.find_order(request.id).map_err(|error| ledger_stopped(&error))?;
@@ -239,7 +240,7 @@ fn inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Re
     Ok(Inclusion { record, index: number.get(), path, note: stored.note }.to_text())
 }
 
-/// The older and the newer one.
+/// Reads the older and the newer digest.
 fn read_digest_pair(from: &Path, to: &Path) -> Result<(StoredDigest, StoredDigest), Failure> {
     let (older, newer) = (read_digest(from)?, read_digest(to)?);
     let (from_size, to_size) = (older.digest.head.size, newer.digest.head.size);

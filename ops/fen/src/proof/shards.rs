@@ -1,6 +1,8 @@
-//! Digests and proofs of a running cluster: each shard's own, made from what its leader tells and signed here.
+//! Digests and proofs for a running cluster. Each shard has its own, built from its leader's responses and
+//! signed locally.
 //!
-//! **Invariants.** The key never leaves this process. A proof is made only against a root that the shard's books have.
+//! **Invariants.** The key never leaves this process. A proof is made only against a root that the shard's
+//! ledger actually has.
 
 use super::digest::sign_head;
 use super::stored::{self, StoredDigest};
@@ -17,16 +19,16 @@ use std::time::Duration;
 use tokio::runtime::Runtime;
 use zerocopy::FromBytes as _;
 
-/// A first proof after years hashes years of records.
+/// Request timeout. The first proof after several years must hash all of those years' records.
 const PROOF_TIMEOUT: Duration = Duration::from_mins(4);
 
-/// What is to be proved.
+/// The subject of a proof.
 #[derive(Clone, Copy)]
 pub(super) struct ProofRequest {
-    /// Of a transfer, or of an order that moved no money.
+    /// The id of a transfer or of a non-monetary operation.
     pub(super) id: u128,
     pub(super) is_order: bool,
-    /// Who asked for it is to be proved, too.
+    /// Whether the caller's identity is to be proved too.
     pub(super) with_caller: bool,
 }
 
@@ -36,7 +38,7 @@ impl ProofRequest {
     }
 }
 
-/// See the module.
+/// A connection to a cluster's shards. See the module documentation.
 pub(super) struct Shards {
     runtime: Runtime,
     client: Client,
@@ -46,7 +48,7 @@ fn malformed_response() -> Failure {
     Failure::unreachable("the cluster answered something else than a hash or a record")
 }
 
-/// Which shard's history a digest is of: what its origin ends with.
+/// Returns the shard that a digest belongs to, from the suffix of its origin.
 fn shard_of(digest: &Digest) -> Result<u32, Failure> {
     let shard = digest.origin.rsplit_once("/shard/").and_then(|(_, number)| number.parse().ok());
     shard.ok_or_else(|| Failure::rejected(format!("the digest of {} names no shard", digest.origin)))
@@ -63,7 +65,7 @@ impl Shards {
         self.runtime.block_on(call).map_err(connect::failure)
     }
 
-    /// Signs each shard's history as of now, or one's, and keeps the notes.
+    /// Signs the current history of one shard or of all, and stores the notes.
     pub(super) fn sign(
         &self,
         digests: &Path,
@@ -80,7 +82,7 @@ impl Shards {
         heads.iter().map(sign).collect()
     }
 
-    /// What a loan's events posted.
+    /// Returns the postings of a loan's events.
     pub(super) fn loan_postings(
         &self,
         loan: u128,
@@ -100,7 +102,7 @@ impl Shards {
         }
     }
 
-    /// A proof against one digest.
+    /// Creates an inclusion proof against one digest.
     pub(super) fn inclusion(&self, stored: StoredDigest, request: ProofRequest) -> Result<String, Failure> {
         let shard = shard_of(&stored.digest)?;
         let reply = self.request_inclusion(shard, request, stored.digest.head.size)?;
@@ -111,7 +113,7 @@ impl Shards {
         build_proof(stored, &reply, request)
     }
 
-    /// A proof against the newest digest of whichever shard has the transfer.
+    /// Creates an inclusion proof against the newest digest of the shard that has the transfer.
     pub(super) fn inclusion_anywhere(&self, digests: &Path, request: ProofRequest) -> Result<String, Failure> {
         let name = request.name();
         let heads = self.block_on(self.client.heads(0, false))?;
@@ -139,7 +141,7 @@ impl Shards {
         })
     }
 
-    /// A proof between two digests of one shard.
+    /// Creates a consistency proof between two digests of one shard.
     pub(super) fn consistency(&self, older: StoredDigest, newer: StoredDigest) -> Result<String, Failure> {
         let shard = shard_of(&older.digest)?;
         if older.digest.origin != newer.digest.origin {
@@ -157,7 +159,7 @@ impl Shards {
     }
 }
 
-/// What is wrong between a cluster's shards and the digests of them that were signed, in words.
+/// Returns a description of each mismatch between a cluster's shards and their signed digests.
 pub(crate) fn check_shard_digests(connection: &ClusterArgs, digests: &Path) -> Result<Vec<String>, Failure> {
     let shards = Shards::new(connection)?;
     let (mut count, mut mismatches) = (0, Vec::new());
@@ -183,7 +185,7 @@ pub(crate) fn check_shard_digests(connection: &ClusterArgs, digests: &Path) -> R
     Ok(mismatches)
 }
 
-/// A root as a shard tells it; nothing where it has fewer records.
+/// Decodes a root returned by a shard. `None` means that the shard has fewer records.
 fn root_of(root: &[u8]) -> Result<Option<TreeHash>, Failure> {
     match root {
         [] => Ok(None),
@@ -191,7 +193,7 @@ fn root_of(root: &[u8]) -> Result<Option<TreeHash>, Failure> {
     }
 }
 
-/// The root that the shard has must be the digest's.
+/// Checks that the shard's root matches the digest's.
 fn check_root(digest: &Digest, root: &[u8], records: u64) -> Result<(), Failure> {
     let root = root_of(root)?;
     if root == Some(digest.head.root) { Ok(()) } else { Err(history_mismatch(digest, root, records)) }

@@ -1,5 +1,5 @@
-//! The digests that were signed, kept beside the books: proofs are made against the newest, and `fen verify` holds
-//! the books against every one.
+//! The signed digests stored alongside the ledger. Proofs are made against the newest, and `fen verify`
+//! checks the ledger against all of them.
 
 use crate::exit::Failure;
 use crate::errors::ledger_stopped;
@@ -12,23 +12,23 @@ use std::path::{Path, PathBuf};
 const DIR_NAME: &str = "digests";
 const EXTENSION: &str = ".digest";
 
-/// A digest and where it is.
+/// A digest and its signed note.
 pub(super) struct StoredDigest {
     pub(super) digest: Digest,
     pub(super) note: String,
 }
 
-/// Where the digests of a ledger in a directory are kept.
+/// Returns the digest directory of a ledger's data directory.
 pub(super) fn digest_dir(directory: &Path) -> PathBuf {
     directory.join(DIR_NAME)
 }
 
-/// Where those of one shard of a cluster are kept, in the folder that was named for them.
+/// Returns the digest directory of one shard of a cluster, under the directory specified for digests.
 pub(super) fn shard_digest_dir(digests: &Path, shard: u32) -> PathBuf {
     digests.join(format!("shard-{shard}"))
 }
 
-/// Writes a digest into the folder; durable on return. One of the same size and date is replaced.
+/// Durably writes a digest into the directory. An existing one with the same size and date is replaced.
 pub(super) fn store(dir: &Path, digest: &Digest, note: &str) -> Result<PathBuf, Failure> {
     let date = digest.date.as_deref().unwrap_or("none");
     let path = dir.join(format!("{:020}-{date}{EXTENSION}", digest.head.size));
@@ -45,7 +45,7 @@ pub(super) fn store(dir: &Path, digest: &Digest, note: &str) -> Result<PathBuf, 
     Ok(path)
 }
 
-/// Paths of all kept digests, the smallest history first.
+/// Returns the paths of all stored digests, shortest history first.
 fn paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     let failure = |error: io::Error| Failure::unreachable(format!("{}: {error}", dir.display()));
     let items = match fs::read_dir(dir) {
@@ -60,7 +60,7 @@ fn paths(dir: &Path) -> Result<Vec<PathBuf>, Failure> {
     Ok(paths)
 }
 
-/// The newest kept digest.
+/// Returns the newest stored digest.
 pub(super) fn newest(dir: &Path) -> Result<Option<StoredDigest>, Failure> {
     let Some(path) = paths(dir)?.pop() else { return Ok(None) };
     let note = super::read(&path)?;
@@ -69,7 +69,7 @@ pub(super) fn newest(dir: &Path) -> Result<Option<StoredDigest>, Failure> {
     Ok(Some(StoredDigest { digest, note }))
 }
 
-/// What is wrong between the books and the digests kept beside them, in words.
+/// Returns a description of each mismatch between the ledger and its stored digests.
 pub(crate) fn check_stored_digests(ledger: &Ledger, directory: &Path) -> Result<Vec<String>, Failure> {
     let dir = digest_dir(directory);
     if paths(&dir)?.is_empty() {
@@ -83,8 +83,9 @@ pub(crate) fn check_stored_digests(ledger: &Ledger, directory: &Path) -> Result<
     check_digests_in(&dir, root).map(|(_, mismatches)| mismatches)
 }
 
-/// Holds every digest in a folder against what the books have: the root of as many records as it covers, and how many
-/// there are. How many digests there were, and what is wrong, in words.
+/// Checks every digest in a directory against the ledger. `root` returns the root over the records that a
+/// digest covers, and the ledger's record count. Returns the number of digests and a description of each
+/// mismatch.
 pub(super) fn check_digests_in(
     dir: &Path,
     mut root: impl FnMut(&Digest) -> Result<(Option<TreeHash>, u64), String>,

@@ -1,4 +1,4 @@
-//! `fen verify --endpoint`: what all members of a cluster found, as one finding.
+//! `fen verify --endpoint`: merges the audit results of all replicas of a cluster into one report.
 
 use super::{VerifyReport, SkippedCommandReport};
 use crate::exit::{Exit, Failure, print_stdout};
@@ -12,16 +12,16 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// How long a cluster may take to add its books up.
+/// The time allowed for a cluster to recalculate its ledger.
 const TIMEOUT: Duration = Duration::from_mins(2);
 
-/// What to do where something was found.
+/// The advice printed if errors were found.
 const ADVICE: &str = "NOT ALL OF IT WAS FOUND RIGHT. Where a member did not answer or payments kept coming in, verify again. \
                       Where a member has stopped, fen cluster status says why: it may alone have payments that were \
                       answered, so follow the runbook FenMemberStopped. Where one that runs differs from the others, \
                       keep its disk and put another node in its place: fen cluster replace-node.";
 
-/// The same where money between shards is only on one side.
+/// The advice printed if cross-shard transfers are booked on only one side.
 const ONE_SIDED_ADVICE: &str = "MONEY BETWEEN SHARDS IS ONLY ON ONE SIDE. If this cluster was restored from a backup, the backup was not of one \
                          moment: take no payments here, and restore an earlier or a later one (fen cluster restore --backup NAME), \
                          of which verify finds nothing wrong. Where there is none, have the payments of the times named above sent \
@@ -39,7 +39,7 @@ pub(super) fn run(
     started_at: Instant,
     json: bool,
 ) -> Result<Exit, Failure> {
-    // A folder without digests is named before the members begin.
+    // Report a directory without digests before the replicas start their work.
     let history = digests.map_or(Ok(Vec::new()), |digests| check_shard_digests(reach, digests))?;
     let bar = crate::progress::items("loans", 0);
     let on_progress = |loans| bar.inc(loans);
@@ -73,12 +73,12 @@ fn skipped_command(command: &wire::PassedOver) -> SkippedCommandReport {
     }
 }
 
-/// What a cluster's members found, as one finding, and the digests of its shards.
+/// Verifies a cluster and returns the merged audit and the digests of its shards.
 pub(crate) async fn audit_cluster(client: &Client) -> Result<(Audit, String), Failure> {
     merge_audits(&client.verify(&|_loans| ()).await.map_err(failure)?)
 }
 
-/// One member's figures for each shard, all members' faults.
+/// Merges the totals of one replica per shard with the errors of all replicas.
 fn merge_audits(reply: &wire::VerifyReply) -> Result<(Audit, String), Failure> {
     let malformed = || Failure::unreachable("the cluster's answer cannot be read");
     let mut audit = Audit { faults: reply.faults.clone(), ..Audit::default() };

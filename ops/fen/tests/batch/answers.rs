@@ -1,10 +1,11 @@
-//! What a bank answers: statements with what payers wrote, and status reports that say how much was really taken.
+//! The bank's reports: statements with payer-supplied texts, and status reports with the amounts actually
+//! collected.
 
 use super::{Bank, run};
 use crate::fen::{code, err, out, text};
 use serde_json::json;
 
-/// Two payments between IBANs, of a payer who writes what they are for.
+/// Returns a file of two payments between IBANs, with remittance information.
 fn invoices(day: &str) -> String {
     let item = |id: &str, amount: &str, text: &str| {
         format!(
@@ -40,13 +41,13 @@ impl Bank {
     }
 }
 
-/// What stands in an element, each time.
+/// Returns the content of every occurrence of an element.
 fn texts<'a>(xml: &'a str, name: &str) -> Vec<&'a str> {
     let (open, close) = (format!("<{name}>"), format!("</{name}>"));
     xml.split(&open).skip(1).filter_map(|rest| rest.split(&close).next()).collect()
 }
 
-/// The payer's and the payee's account, and the file that pays.
+/// Pays the invoices and returns the payer's and payee's accounts and the payment file.
 fn pay_invoices(bank: &Bank) -> ([String; 2], std::path::PathBuf) {
     let [payer, payee] = ["DE07999900000000000001", "DE77999900000000000002"].map(account);
     let mut session = bank.session();
@@ -61,7 +62,7 @@ fn pay_invoices(bank: &Bank) -> ([String; 2], std::path::PathBuf) {
     ([payer, payee], file)
 }
 
-/// No file beside the books tells who was paid and what for.
+/// Asserts that no stored payment file reveals the payee or the purpose.
 fn assert_no_plaintext(bank: &Bank) {
     let directories = std::fs::read_dir(bank.data().join("batches")).unwrap().flatten();
     for directory in directories.filter(|entry| entry.path().is_dir()) {
@@ -91,7 +92,7 @@ fn encrypted_files_stay_readable_across_key_rotation() {
     assert!(statement_has("Invoice 4711, customer 12"));
     assert_eq!(bank.result("INVOICES", "csv").matches(",ACSC,").count(), 2);
 
-    // Another key, and the old one is gone.
+    // Rotate the key and remove the old one.
     bank.file("files.key", &format!("{new}\n{old}\n"));
     assert_eq!([encrypt(), encrypt()], [1, 0]);
     bank.file("files.key", &new);
@@ -125,7 +126,7 @@ fn statement_shows_payer_texts_until_erased() {
     let paid = bank.statement(&[&payer, "--from", "2026-03-02", "--form", "camt.054"]);
     assert_eq!(texts(&paid, "InstrId"), ["I-INVOICE-4711", "I-INVOICE-4712"]);
     assert_eq!((texts(&paid, "PmtInfId"), texts(&paid, "Nm")), (vec!["B-1"; 2], vec!["Jörg Weiß"; 2]));
-    // The status report names the same entry.
+    // The status report refers to the same entries.
     let report = bank.result("INVOICES", "pain.002");
     let entries: Vec<&str> = texts(&payee_statement, "AcctSvcrRef");
     assert_eq!(texts(&report, "AcctSvcrRef"), entries);
@@ -191,7 +192,7 @@ fn status_report_shows_the_collected_amount() {
         ),
     );
     session.finish();
-    // 510.00 are there.
+    // The account holds 510.00.
     let rules = bank.file("rules.toml", "[collect]\npartly = true\n");
     let file = bank.file(
         "collect.csv",
@@ -228,7 +229,7 @@ fn loan_entries_show_payer_texts() {
          C-1,repay,55,9,,300.00,CNY,Instalment of March\n",
     );
     bank.batch(&["submit", text(&file), "--message-id", "COLLECT"]);
-    // Each part of the repayment is an entry; the loan was paid out by no file.
+    // Each component of the repayment is an entry. The disbursement did not come from a file.
     let paid = bank.statement(&["9", "--from", "2026-03-02"]);
     let parts = texts(&paid, "Cd").iter().filter(|code| **code == "9103").count();
     assert_eq!(parts, 2, "{paid}");

@@ -1,5 +1,4 @@
-//! Files that are taken as a whole and are larger than a command: all of it is done, or nothing, whenever it is cut
-//! off.
+//! All-or-nothing files that are larger than one command. They are atomic wherever processing is interrupted.
 
 use super::{Bank, fen, outcomes_in};
 use serde_json::{Value, json};
@@ -9,7 +8,7 @@ use std::time::{Duration, Instant};
 const COUNT: usize = 9_000;
 
 impl Bank {
-    /// Payments of a fen out of an account, and at last one more; taken as a whole.
+    /// Writes an all-or-nothing file of one-fen payments from one account, followed by one final payment.
     fn atomic_file(&self, name: &str, last_debit: u32, last_amount: &str) -> PathBuf {
         self.atomic_file_of(COUNT, name, last_debit, last_amount)
     }
@@ -26,7 +25,7 @@ impl Bank {
         self.file(&format!("{name}.ndjson"), &lines.join("\n"))
     }
 
-    /// An account's posted and reserved debits.
+    /// Returns an account's posted and pending debits.
     fn debits(&self, account: u32) -> (String, String) {
         let mut session = self.session();
         let found = session.send(&json!({"op": "lookup_accounts", "ids": [account]}).to_string());
@@ -39,7 +38,7 @@ impl Bank {
 #[test]
 fn file_larger_than_a_command_is_atomic() {
     let bank = Bank::open();
-    // The gifts of the founding were 200.00 in all.
+    // The initial funding totalled 200.00.
     let before = 20_000;
     let short = bank.atomic_file("SHORT", 3, "10.01");
     let (exit, lines) = bank.batch(&["submit", fen::text(&short)]);
@@ -76,14 +75,14 @@ fn file_larger_than_a_command_is_atomic() {
     assert_eq!(bank.debits(1_000), ((before + COUNT - 1).to_string(), "0".to_owned()));
 }
 
-/// A small one is one linked command, which asked again would be refused: its members exist.
+/// A small file is one linked command. A plain retry would be rejected, because its transfers already exist.
 #[test]
 fn resubmitted_small_atomic_file_reports_original_outcome() {
     let bank = Bank::open();
     let files = [("GOOD", "10.00", ",ACSC,"), ("SHORT", "10.01", ",RJCT,")];
     for (name, last_amount, status) in files {
         let file = bank.atomic_file_of(5, name, 3, last_amount);
-        // The second file asks for payments of the first one again, and means it.
+        // The second file intentionally repeats payments of the first.
         bank.batch(&["submit", fen::text(&file), "--confirm-repeats"]);
         let first = bank.result(name, "csv");
         assert_eq!(first.matches(status).count(), 5, "{first}");
@@ -140,7 +139,7 @@ fn cancelling_atomic_file_releases_reservations() {
     let output = fen::run(&cancel, b"");
     let stdout = fen::out(&output);
     let (_, lines) = bank.batch(&["status", "STOP"]);
-    // The file may have been decided before it was killed: then it is carried out, and can't be cancelled.
+    // The file may have been committed before the kill. It is then executed and cannot be cancelled.
     if stdout.is_empty() {
         assert!(fen::err(&output).contains("already_"), "{}", fen::err(&output));
         bank.batch(&["run"]);

@@ -1,4 +1,4 @@
-//! Files that are cancelled: nothing more of them is done, and what was done by then is told.
+//! Cancelled files: no further items are executed, and those already executed are reported.
 
 use super::{Bank, ITEM_COUNT, RULES, all_created, kill_run};
 use crate::fen::text;
@@ -17,7 +17,8 @@ fn cancelled_items_are_not_executed() {
     assert!(bank.rejection(&["cancel", "LATER"]).contains("already_ended"));
 }
 
-/// The run was killed before it kept what its last commands came to: the books tell.
+/// The run is killed before it stores the outcomes of its last commands, so they are recovered from the
+/// ledger.
 #[test]
 fn items_executed_before_cancellation_are_reported() {
     let bank = Bank::open();

@@ -1,4 +1,5 @@
-//! A corrected file pays what was refused, and never again what was paid; and a check with books says what they would refuse.
+//! Duplicate detection: a corrected file pays the rejected items and never repeats paid ones. A check against
+//! the ledger predicts its rejections.
 
 use super::{Bank, run};
 use crate::fen::{code, err, out, text};
@@ -10,7 +11,7 @@ const FIRST: &str = "id,act,debit_account,credit_account,amount,currency\n\
                      SAL-3,transfer,1000,33,3000.00,CNY\n";
 
 impl Bank {
-    /// What a customer was credited beside the 10.00 that each has, in fen.
+    /// Returns a customer's credits in fen, excluding the 10.00 that each starts with.
     fn received(&self, account: u128) -> u64 {
         let mut session = self.session();
         let found = session.send(&json!({"op": "lookup_accounts", "ids": [account]}).to_string());
@@ -44,7 +45,7 @@ fn corrected_file_is_held_until_confirmed() {
     );
     assert_eq!(bank.batch(&["status"]).1.len(), 1, "it is not in the registry");
 
-    // Without what was paid, it goes through at once.
+    // Without the items that were already paid, the file is accepted immediately.
     let rest = bank.file(
         "rest.csv",
         &FIRST
@@ -55,7 +56,7 @@ fn corrected_file_is_held_until_confirmed() {
     assert_eq!(bank.batch(&["submit", text(&rest)]).0, 0);
     assert_eq!([1, 2, 3].map(|account| bank.received(account)), [100_000, 200_000, 300_000]);
 
-    // A second payment that is meant is made; the same command again does nothing more, and asks nothing.
+    // A confirmed second payment is made. Repeating the command has no effect and needs no confirmation.
     assert_eq!(bank.batch(&["submit", text(&corrected), "--confirm-repeats"]).0, 0);
     assert_eq!(bank.batch(&["submit", text(&corrected)]).0, 0);
     assert_eq!([1, 2, 3].map(|account| bank.received(account)), [200_000, 400_000, 600_000]);
@@ -80,7 +81,7 @@ fn same_id_is_new_on_another_date_and_a_correction_with_another_amount() {
         assert!(output.contains("'SAL-1': 5.00 CNY was paid by") && output.contains("this is 6.00"), "{output}");
     }
     assert_eq!(bank.batch(&["submit", text(&bonus), "--confirm-repeats"]).0, 0);
-    // What another file will pay on its day is paid already as far as a corrected one goes.
+    // For a corrected file, a payment that another file has scheduled counts as already paid.
     let again = bank
         .file("again.csv", &(wages("2026-04-02", "5.00") + "SAL-2,transfer,1000,2,1.00,CNY,2026-04-02\n"));
     let output = bank.rejection(&["submit", text(&again), "--message-id", "AGAIN"]);
@@ -88,7 +89,8 @@ fn same_id_is_new_on_another_date_and_a_correction_with_another_amount() {
     assert_eq!(bank.received(1), 1_100);
 }
 
-/// The earlier file and its outcomes lie in another folder: the books themselves know what was paid.
+/// The earlier file and its outcomes are in another directory, so the duplicates are found in the ledger
+/// itself.
 #[test]
 fn duplicates_from_another_directory_are_found_in_the_ledger() {
     let bank = Bank::open();
@@ -126,7 +128,7 @@ fn check_predicts_ledger_rejections() {
         .collect();
     assert_eq!(exit, 1);
     assert_eq!(rejected, ["A AC01", "B AM04", "D AM04", "F RR09", "G AG01", "I AM03", "J AM02"]);
-    // The books agree.
+    // The ledger rejects the same items.
     bank.batch(&["submit", text(&file), "--message-id", "MIXED"]);
     let result = bank.result("MIXED", "csv");
     let codes: Vec<&str> = result
@@ -153,7 +155,7 @@ fn moved_booking_date_is_reported() {
         [&found[0]["moved"][0]["stated"], &found[0]["moved"][0]["why"], &found[0]["moved"][0]["items"]],
         [&json!("2026-03-01"), &json!("past"), &json!(1)]
     );
-    // New books begin on the day of the first loan, and the second one waits for its own.
+    // A new ledger starts on the date of the first loan, and the second loan waits for its own date.
     let (exit, lines) = bank.batch(&["submit", text(&file), "--rules", text(&rules), "--message-id", "M"]);
     assert_eq!(
         [&lines[0]["state"], &lines[0]["next_on"], &lines[0]["taken"], &lines[0]["refused"]],
@@ -162,7 +164,8 @@ fn moved_booking_date_is_reported() {
     assert_eq!(exit, 0);
     let lines = bank.day_end("2026-03-01");
     assert_eq!([&lines[0]["state"], &lines[0]["taken"]], [&json!("done"), &json!(2)], "{lines:?}");
-    // On books that have a day, what is past is booked on it, and the submission says so.
+    // Once the ledger has a business date, past-dated items are booked on it, and the submission reports
+    // that.
     let late = bank.file(
         "late.csv",
         "id,act,credit_account,product_id,amount,currency,periods,on\n\
@@ -177,7 +180,7 @@ fn moved_booking_date_is_reported() {
     );
 }
 
-/// A list without days, as a clerk sends it.
+/// A payment list without dates, as a member of staff would send it.
 const LIST: &str = "id,act,debit_account,credit_account,amount,currency\n\
                     OCT-01,transfer,1000,1,32.50,CNY\nOCT-02,transfer,1000,2,28.00,CNY\n";
 
@@ -187,7 +190,7 @@ fn resent_list_is_held_until_the_next_month() {
     bank.day_end("2026-03-01");
     let list = bank.file("list.csv", LIST);
     assert_eq!(bank.batch(&["submit", text(&list)]).0, 0);
-    // Files of earlier releases have no index beside them.
+    // Files from earlier releases have no index.
     for directory in std::fs::read_dir(bank.data().join("batches")).unwrap() {
         std::fs::remove_file(directory.unwrap().path().join("payments.index")).unwrap();
     }

@@ -1,4 +1,5 @@
-//! Files to a running cluster: client, gateway and leaders are killed in the middle, and every item is done once.
+//! Submits files to a running cluster. The client, gateway and leaders are killed midway, and every item is
+//! executed once.
 
 use super::nodes::{self, Nodes};
 use super::{fen, outcomes_in};
@@ -10,7 +11,8 @@ use std::time::{Duration, Instant};
 
 const ITEM_COUNT: usize = 14_000;
 
-/// Customers on both shards: an id's upper half is the customer.
+/// Returns a customer's account id. The upper half identifies the customer, which spreads them over both
+/// shards.
 fn customer(number: usize) -> u128 {
     (number as u128) << 64 | 1
 }
@@ -36,7 +38,7 @@ fn bootstrap() -> (Nodes, String) {
     (nodes, endpoints)
 }
 
-/// `fen batch` in the nodes' folder, to its end; its lines.
+/// Runs `fen batch` to completion in the nodes' directory and returns its output lines.
 fn batch(nodes: &Nodes, endpoints: &str, files: &str, arguments: &[&str]) -> Vec<Value> {
     let command_line: Vec<&str> = ["batch"]
         .iter()
@@ -55,7 +57,7 @@ fn start(nodes: &Nodes, endpoints: &str, arguments: &[&str]) -> Child {
     command.args(["--endpoint", endpoints, "--files", "batches"]).stdout(Stdio::null()).spawn().unwrap()
 }
 
-/// Waits until so many items have their outcome, or the child has ended.
+/// Waits until this many items have an outcome, or the child has exited.
 fn wait_for(child: &mut Child, directory: &Path, outcomes: u64) {
     let deadline = Instant::now() + Duration::from_mins(3);
     while outcomes_in(directory) < outcomes && child.try_wait().unwrap().is_none() {
@@ -82,12 +84,13 @@ fn every_item_executes_once_despite_killed_processes() {
     std::fs::write(nodes.directory().join("many.csv"), file).unwrap();
     let submit = ["submit", "many.csv", "--message-id", "MANY"];
 
-    // The client.
+    // Kill the client.
     let mut child = start(&nodes, &endpoints, &submit);
     wait_for(&mut child, nodes.directory(), 1);
     child.kill().unwrap();
     child.wait().unwrap();
-    // The gateway that the next one asks first, and after it is back another node: each leads something.
+    // Kill the gateway that the next client contacts first and, once it is back, another node. Each leads
+    // some group.
     let stored = outcomes_in(nodes.directory());
     let mut child = start(&nodes, &endpoints, &["run"]);
     wait_for(&mut child, nodes.directory(), (stored + 1).min(ITEM_COUNT as u64));
@@ -110,7 +113,7 @@ fn every_item_executes_once_despite_killed_processes() {
     for number in 1..=20 {
         assert_eq!(posted(&endpoints, customer(number), "credits_posted"), (ITEM_COUNT / 20).to_string());
     }
-    // Sent again, from another folder: the first results.
+    // Resubmitting from another directory returns the original results.
     let arguments: Vec<&str> = submit.to_vec();
     let resubmitted = batch(&nodes, &endpoints, "elsewhere", &arguments);
     assert_eq!([&resubmitted[0]["taken"], &resubmitted[0]["refused"]], [&json!(ITEM_COUNT), &json!(0)]);
@@ -128,7 +131,8 @@ fn every_item_executes_once_despite_killed_processes() {
     nodes.run_ok(&["verify", "--endpoint", &endpoints]);
 }
 
-/// A statement tells what payers wrote also where no file lies, of a collection in parts too, until that is erased.
+/// Asserts that statements show payer-supplied texts, including for partial collections, on a machine without
+/// the file, until the texts are erased.
 fn assert_payer_texts_are_replicated(nodes: &Nodes, endpoints: &str, today: &str) {
     let account = customer(9).to_string();
     let without_files = ["--endpoint", endpoints, "--files", "nowhere"];
@@ -152,7 +156,8 @@ fn assert_payer_texts_are_replicated(nodes: &Nodes, endpoints: &str, today: &str
 fn atomic_files_loans_and_collections_work_across_shards() {
     let (nodes, endpoints) = bootstrap();
     let write_file = |name: &str, content: &str| std::fs::write(nodes.directory().join(name), content).unwrap();
-    // All or none, over both shards: payments from customers who have nothing are refused, and so is all of it.
+    // All-or-nothing across both shards: a payment from a customer without funds is rejected, and so is the
+    // whole file.
     let submit_atomic = |name: &str, debit: u128| {
         let item = |id: u32, debit: u128, credit: u128| {
             json!({"id": id.to_string(), "act": "transfer",
@@ -190,7 +195,8 @@ fn atomic_files_loans_and_collections_work_across_shards() {
     assert_eq!(output[0]["state"], "awaits_release");
     let output = batch(&nodes, &endpoints, "batches", &["release", "LOANS", "--by", "bo"]);
     assert_eq!([&output[0]["state"], &output[0]["taken_sum"]], [&json!("done"), &json!("20000.00")]);
-    // Who owes more than he has pays what he has; the rest is asked for when there is more.
+    // A customer who owes more than their balance pays what is available; the rest is retried when there are
+    // funds.
     let output = batch(&nodes, &endpoints, "batches", &submit("dues.csv", "DUES"));
     assert_eq!([&output[0]["state"], &output[0]["taken_sum"]], [&json!("waits"), &json!("1190.00")]);
     let deposit = json!({"op": "create_transfers", "events": [{"id": "9999", "debit_account_id": "1000",
@@ -203,8 +209,8 @@ fn atomic_files_loans_and_collections_work_across_shards() {
     let output: Vec<Value> = closed.lines().map(|exec_line| serde_json::from_str(exec_line).unwrap()).collect();
     assert_eq!([&output[0]["state"], &output[0]["taken_sum"]], [&json!("done"), &json!("1290.00")]);
     assert_eq!([&output[1]["status"], &output[1]["business_date"]], [&json!("created"), &json!(today)]);
-    // A customer's statement of that day, through the gateway: what the gift of the eve left, and the collection of the
-    // rest, in as many entries as the loan's accounts ask for.
+    // The customer's statement for that day, through the gateway: the remainder of the previous day's
+    // deposit, and the collection of the rest, split into entries by the loan's accounts.
     let account = customer(9).to_string();
     let statement = nodes.run_ok(&["batch", "statement", &account, "--from", &today, "--endpoint", &endpoints]);
     for part in ["<Cd>ITBD</Cd>", "<Sum>100.00</Sum>", "<Amt Ccy=\"CNY\">900.00</Amt>"] {
@@ -219,7 +225,7 @@ fn atomic_files_loans_and_collections_work_across_shards() {
     let customer_view = nodes.run_ok(&["customer", &customer(3).to_string(), "--endpoint", &endpoints]);
     assert!(customer_view.contains("approved"), "a line of which nothing was drawn is shown: {customer_view}");
 
-    // A standing instruction is kept by the directory, and done when its day begins.
+    // A standing instruction is stored in the cluster directory and executed when its day starts.
     let (payer, payee) = (customer(1), customer(2));
     let rent = format!(
         "id,act,debit_account,credit_account,amount,currency\nRENT,transfer,{payer},{payee},1.00,CNY\n"

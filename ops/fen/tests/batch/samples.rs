@@ -1,4 +1,4 @@
-//! The sample files in `ops/examples/payments` are right: each is checked and carried out as its README says.
+//! Checks and submits each sample file in `ops/examples/payments` as its README describes.
 
 use super::run;
 use crate::fen::{Session, code, err, out, text};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Each sample with its rules, how many items it has, what they come to, and the currency.
+/// Each sample with its rules file, item count, total and currency.
 const SAMPLES: [(&str, &str, u64, &str, &str); 9] = [
     ("salaries.xml", "", 2, "20500.50", "CNY"),
     ("rent.xml", "", 1, "930.00", "EUR"),

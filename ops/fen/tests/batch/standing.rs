@@ -1,9 +1,9 @@
-//! Standing instructions: given as a file, done by day-end on their days, each once.
+//! Standing instructions: submitted as a file and executed by day-end, once on each due date.
 
 use super::{Bank, all_created, fen};
 use serde_json::{Value, json};
 
-/// What became of the files that day-end carried out: name, items done, what they moved.
+/// Returns the name, accepted item count and total of each file that day-end executed.
 fn executed_files(lines: &[Value]) -> Vec<[&Value; 3]> {
     let files = lines.iter().filter(|line| !line["message_id"].is_null());
     files.map(|line| [&line["message_id"], &line["taken"], &line["taken_sum"]]).collect()
@@ -68,7 +68,7 @@ fn day_end_executes_standing_instructions() {
     assert_eq!(debits, ["600", "10775"]);
     session.finish();
 
-    // A statement tells each payment with what its payer wrote once, until that is erased.
+    // A statement shows each payment with the payer's original remittance text, until that is erased.
     let data = bank.data();
     let statement = |from: &str| {
         let output = fen::run(&["batch", "statement", "2", "--from", from, "--data", fen::text(&data)], b"");

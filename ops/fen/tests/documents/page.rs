@@ -1,27 +1,27 @@
-//! A page of the documentation, as the tests read it: its shell blocks with the output that it shows for them, and what its
-//! prose names.
+//! Parses a documentation page for the tests: its shell blocks with their documented output, and the names
+//! that its prose mentions.
 //!
-//! What readers do not see stands in a comment on the line above a block:
+//! Test directives are hidden from readers in a comment on the line above a block:
 //!
-//! | comment | the block |
+//! | comment | meaning for the block |
 //! |---|---|
-//! | none | runs, and exits 0 |
-//! | `exits 1` | runs, and exits so |
-//! | `beside, until: TEXT` | is one command that goes on until the page ends; the next block waits for TEXT |
-//! | `not run: REASON` | needs what a test has not: only its commands and flags are checked |
+//! | none | runs and exits 0 |
+//! | `exits 1` | runs and exits with that code |
+//! | `beside, until: TEXT` | is one background command that runs until the page ends; the next block waits for TEXT |
+//! | `not run: REASON` | needs something that tests lack, so only its commands and flags are checked |
 //!
-//! A block of `text` directly below is what the block above prints. In it `...` stands for anything within a line, alone on a line
-//! for any lines; spaces and empty lines do not count.
+//! A `text` block directly below a shell block is its expected output. There, `...` matches any text within a
+//! line or, alone on a line, any number of lines. Whitespace and empty lines are ignored.
 
 use std::path::{Path, PathBuf};
 
-/// A page, and where it lies.
+/// A documentation page and its path.
 pub(crate) struct Page {
     pub(crate) file: PathBuf,
     pub(crate) text: String,
 }
 
-/// What is to be done with a block.
+/// The directive for a block.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Directive {
     Runs { exit: i32 },
@@ -29,7 +29,7 @@ pub(crate) enum Directive {
     NotRun,
 }
 
-/// Some commands for a shell.
+/// A block of shell commands.
 #[derive(Debug)]
 pub(crate) struct Block {
     pub(crate) line: usize,
@@ -53,14 +53,14 @@ impl Directive {
 }
 
 impl Page {
-    /// Reads a file of the project.
+    /// Reads a page from the repository.
     pub(crate) fn read(file: &Path) -> Self {
         let text =
             std::fs::read_to_string(file).unwrap_or_else(|error| panic!("{}: {error}", file.display()));
         Self { file: file.to_owned(), text }
     }
 
-    /// The page's shell blocks, in order.
+    /// Returns the page's shell blocks, in order.
     pub(crate) fn blocks(&self) -> Vec<Block> {
         let mut blocks: Vec<Block> = Vec::new();
         let (mut directive, mut follows_shell_block) = (DEFAULT_DIRECTIVE, false);
@@ -92,7 +92,7 @@ impl Page {
         blocks
     }
 
-    /// The lines that are neither in a block nor a comment, with their numbers.
+    /// Returns the lines outside blocks and comments, with their line numbers.
     pub(crate) fn prose(&self) -> impl Iterator<Item = (usize, &str)> {
         let mut is_in_a_block = false;
         self.text.lines().enumerate().filter_map(move |(index, line)| {
@@ -102,7 +102,7 @@ impl Page {
         })
     }
 
-    /// The titles of the page's sections, as links name them.
+    /// Returns the link anchors of the page's section headings.
     pub(crate) fn anchors(&self) -> Vec<String> {
         let titles = self.prose().filter(|(_, line)| line.starts_with('#'));
         titles.map(|(_, line)| anchor(line.trim_start_matches('#').trim())).collect()
@@ -118,18 +118,18 @@ fn anchor(title: &str) -> String {
     characters.collect::<String>().to_lowercase().replace(' ', "-")
 }
 
-/// The texts in backticks of a line.
+/// Returns the backtick-quoted spans of a line.
 pub(crate) fn code_in(line: &str) -> impl Iterator<Item = &str> {
     line.split('`').skip(1).step_by(2)
 }
 
-/// Where the links of a line lead to, within the project.
+/// Returns the targets of a line's links within the repository.
 pub(crate) fn links_in(line: &str) -> impl Iterator<Item = &str> {
     let targets = line.split("](").skip(1).filter_map(|rest| rest.split_once(')'));
     targets.map(|(target, _)| target).filter(|target| !target.contains("://"))
 }
 
-/// The calls of `fen` in a script.
+/// Returns the invocations of `fen` in a script.
 pub(crate) fn calls_in(script: &str) -> Vec<String> {
     let script = script.replace("\\\n", " ");
     let parts = script.lines().flat_map(|line| {
@@ -143,7 +143,7 @@ pub(crate) fn calls_in(script: &str) -> Vec<String> {
     commands.filter(|command| command.starts_with("fen ")).map(str::to_owned).collect()
 }
 
-/// Whether a command printed what its page shows.
+/// Returns whether a command's output matches the documented output.
 pub(crate) fn output_matches(expected: &str, actual: &str) -> bool {
     fn normalise(text: &str) -> Vec<String> {
         let lines = text.lines().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "));

@@ -1,4 +1,4 @@
-//! Drives the built binary, as a shell or another program would.
+//! Runs the built binary as a shell or another program would.
 
 #![allow(dead_code, reason = "each test file uses its part")]
 
@@ -6,14 +6,14 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Output, Stdio};
 
-/// `fen` with these arguments, not yet started; in English, whoever runs the tests.
+/// Builds a `fen` command with these arguments, set to English regardless of the developer's locale.
 pub(crate) fn fen(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_fen"));
     command.args(arguments).env("FEN_LANG", "en");
     command
 }
 
-/// Runs `fen` to its end, with `input` on standard input.
+/// Runs `fen` to completion, with `input` on standard input.
 pub(crate) fn run(arguments: &[&str], input: &[u8]) -> Output {
     let mut child = fen(arguments)
         .stdin(Stdio::piped())
@@ -25,32 +25,32 @@ pub(crate) fn run(arguments: &[&str], input: &[u8]) -> Output {
     let input = input.to_vec();
     let writer = std::thread::spawn(move || stdin.write_all(&input));
     let output = child.wait_with_output().expect("the binary ends");
-    // A command that ends early closes its input; that is its right.
+    // A command that exits early closes its input, so a write error is expected.
     drop(writer.join().expect("the writer ends"));
     output
 }
 
-/// Standard output as text.
+/// Returns standard output as text.
 pub(crate) fn out(output: &Output) -> String {
     String::from_utf8(output.stdout.clone()).expect("UTF-8")
 }
 
-/// Standard error as text.
+/// Returns standard error as text.
 pub(crate) fn err(output: &Output) -> String {
     String::from_utf8(output.stderr.clone()).expect("UTF-8")
 }
 
-/// The exit code.
+/// Returns the exit code.
 pub(crate) fn code(output: &Output) -> i32 {
     output.status.code().expect("not killed")
 }
 
-/// A path as text.
+/// Returns a path as text.
 pub(crate) fn text(path: &Path) -> &str {
     path.to_str().expect("UTF-8")
 }
 
-/// A session with `fen exec`: one command, one reply, as a client would.
+/// An interactive `fen exec` session that sends one command and reads one reply at a time, like a client.
 pub(crate) struct Session {
     pub(crate) child: Child,
     stdin: Option<ChildStdin>,
@@ -58,7 +58,7 @@ pub(crate) struct Session {
 }
 
 impl Session {
-    /// Starts `fen exec` with these further arguments.
+    /// Starts `fen exec` with these additional arguments.
     pub(crate) fn start(arguments: &[&str]) -> Self {
         let mut child = fen(&["exec"])
             .args(arguments)
@@ -72,7 +72,7 @@ impl Session {
         Self { child, stdin, stdout }
     }
 
-    /// Sends one line and waits for its reply; `None` when the process has gone.
+    /// Sends one line and waits for its reply. Returns `None` if the process has exited.
     pub(crate) fn try_send(&mut self, line: &str) -> Option<String> {
         let stdin = self.stdin.as_mut().expect("not ended");
         stdin.write_all(line.as_bytes()).and_then(|()| stdin.write_all(b"\n")).ok()?;
@@ -82,13 +82,13 @@ impl Session {
         reply.ends_with('\n').then(|| reply.trim_end().to_owned())
     }
 
-    /// Sends one line and reads its reply as JSON.
+    /// Sends one line and parses its reply as JSON.
     pub(crate) fn send(&mut self, line: &str) -> serde_json::Value {
         let reply = self.try_send(line).expect("a reply");
         serde_json::from_str(&reply).expect("JSON")
     }
 
-    /// Ends the input and gives the exit code.
+    /// Closes the input and returns the exit code.
     pub(crate) fn finish(mut self) -> i32 {
         drop(self.stdin.take());
         self.child.wait().expect("the binary ends").code().expect("not killed")

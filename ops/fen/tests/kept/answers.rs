@@ -1,8 +1,8 @@
-//! Whether an answer still says all that it said: a later release may add fields, and take none.
+//! Checks that a response is backward compatible: a later release may add fields but not remove any.
 
 use serde_json::Value;
 
-/// What a moment or a machine decides.
+/// Fields that depend on the time or the machine.
 const VOLATILE_FIELDS: &[&str] =
     &["seconds", "timestamp_now", "per_second", "seconds_left", "changed_at", "elapsed", "log", "node"];
 
@@ -10,7 +10,7 @@ fn compare(old: &Value, new: &Value, path: &str, mismatches: &mut Vec<String>) {
     match (old, new) {
         (Value::Object(old), Value::Object(new)) => {
             let status = old.get("status").and_then(Value::as_str);
-            // A refusal bears the moment of the asking.
+            // A rejection carries the time of the request.
             let is_request_time =
                 |key: &str| key == "timestamp" && !matches!(status, None | Some("created" | "exists"));
             for (key, old) in old.iter().filter(|(key, _)| !VOLATILE_FIELDS.contains(&key.as_str()) && !is_request_time(key)) {
@@ -33,7 +33,7 @@ fn compare(old: &Value, new: &Value, path: &str, mismatches: &mut Vec<String>) {
     }
 }
 
-/// What of an answer is not there any more, or is otherwise.
+/// Returns the parts of a response that are missing or have changed.
 pub(crate) fn differences(old: &[&str], new: &str) -> Vec<String> {
     let new: Vec<&str> = new.lines().collect();
     let mut mismatches = Vec::new();

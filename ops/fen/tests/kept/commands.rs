@@ -1,4 +1,4 @@
-//! The commands of `fen`, with their flags and the values that these take, as its own help tells them.
+//! Lists the commands of `fen`, with their flags and possible values, by parsing its help output.
 
 use crate::nodes::fen;
 use std::collections::BTreeSet;
@@ -9,7 +9,7 @@ fn help(command: &[String]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// The values in `[possible values: a, b]`, or in lines like `- a: what it is`.
+/// Parses the values in `[possible values: a, b]`, or in lines like `- a: description`.
 fn values(line: &str) -> Vec<&str> {
     if let Some((_, list)) = line.split_once("[possible values: ") {
         return list.trim_end_matches(']').split(", ").collect();
@@ -18,7 +18,7 @@ fn values(line: &str) -> Vec<&str> {
     described.map(|(value, _)| value).into_iter().collect()
 }
 
-/// One command's own lines, and its subcommands.
+/// Adds one command's lines and returns its subcommands.
 fn list(command: &[String], lines: &mut BTreeSet<String>) -> Vec<String> {
     let name = ["fen"].into_iter().chain(command.iter().map(String::as_str)).collect::<Vec<_>>().join(" ");
     lines.insert(name.clone());
@@ -49,7 +49,7 @@ fn list(command: &[String], lines: &mut BTreeSet<String>) -> Vec<String> {
     subcommands
 }
 
-/// All of them, one a line.
+/// Returns all commands, flags and values, one per line.
 pub(crate) fn list_all() -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
     let mut pending = vec![Vec::new()];

@@ -1,4 +1,4 @@
-//! Nodes as processes of their own on loopback, each with its configuration in one folder.
+//! Runs nodes as separate processes on loopback, with their configuration files in one directory.
 
 #![allow(dead_code, reason = "each test file uses some of it")]
 
@@ -13,7 +13,7 @@ pub(crate) fn fen() -> Command {
     Command::new(env!("CARGO_BIN_EXE_fen"))
 }
 
-/// Some nodes in a folder; killed when dropped.
+/// Node processes in a temporary directory, killed on drop.
 pub(crate) struct Nodes {
     directory: tempfile::TempDir,
     running: Vec<(u64, Child)>,
@@ -21,17 +21,17 @@ pub(crate) struct Nodes {
 }
 
 impl Nodes {
-    /// An empty folder.
+    /// Creates an empty directory with no nodes.
     pub(crate) fn new() -> Self {
         Self { directory: tempfile::tempdir().unwrap(), running: Vec::new(), clients: Vec::new() }
     }
 
-    /// Where everything lies.
+    /// Returns the directory that holds all files.
     pub(crate) fn directory(&self) -> &Path {
         self.directory.path()
     }
 
-    /// A node's configuration.
+    /// Returns the path of a node's configuration file.
     pub(crate) fn config(&self, node: u64) -> PathBuf {
         self.directory.path().join(format!("node-{node}.toml"))
     }
@@ -42,7 +42,7 @@ impl Nodes {
         self.start(node);
     }
 
-    /// Writes the configuration of a node of this cluster.
+    /// Writes the configuration for a node of the given cluster.
     pub(crate) fn write_config(&mut self, node: u64, cluster: &str) {
         let port = Layout::free_port(1).unwrap();
         let client = format!("127.0.0.1:{port}");
@@ -55,17 +55,17 @@ impl Nodes {
         self.clients.push((node, client));
     }
 
-    /// Starts a node, and waits until it says that it is up.
+    /// Starts a node and waits until it reports that it is up.
     pub(crate) fn start(&mut self, node: u64) {
         self.start_with(node, &[], &[]);
     }
 
-    /// The same with further words, and variables of its own.
+    /// Starts a node with extra arguments and environment variables.
     pub(crate) fn start_with(&mut self, node: u64, arguments: &[&str], variables: &[(&str, &str)]) {
         assert!(self.try_start(node, arguments, variables), "node {node} has ended at once");
     }
 
-    /// Starts a node that may be refused before it is up; whether it was not.
+    /// Starts a node that may be rejected during startup, and returns whether it came up.
     pub(crate) fn try_start(&mut self, node: u64, arguments: &[&str], variables: &[(&str, &str)]) -> bool {
         let mut child = fen()
             .args(["start", "--until-stdin-closes", "--config"])
@@ -95,17 +95,17 @@ impl Nodes {
         child.wait().unwrap();
     }
 
-    /// The addresses of these nodes.
+    /// Returns the client addresses of these nodes.
     pub(crate) fn endpoints(&self, nodes: &[u64]) -> Vec<String> {
         nodes.iter().map(|node| self.clients.iter().find(|(id, _)| id == node).unwrap().1.clone()).collect()
     }
 
-    /// `fen` with these words, to its end.
+    /// Runs `fen` with these arguments to completion.
     pub(crate) fn run(&self, arguments: &[&str]) -> Output {
         fen().current_dir(self.directory()).args(arguments).output().unwrap()
     }
 
-    /// As [`Nodes::run`]; must succeed.
+    /// Like [`Nodes::run`], but asserts success and returns the output.
     pub(crate) fn run_ok(&self, arguments: &[&str]) -> String {
         let output = self.run(arguments);
         let errors = String::from_utf8_lossy(&output.stderr).into_owned();
@@ -113,7 +113,7 @@ impl Nodes {
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// `fen exec` with these words and lines.
+    /// Runs `fen exec` with these arguments and input lines.
     pub(crate) fn exec(arguments: &[&str], lines: &str) -> String {
         let mut child = fen()
             .arg("exec")
@@ -132,14 +132,14 @@ impl Nodes {
 impl Drop for Nodes {
     fn drop(&mut self) {
         for (_, child) in &mut self.running {
-            // One that has ended needs no killing.
+            // The process may have exited already.
             let _killed = child.kill();
             let _status = child.wait();
         }
     }
 }
 
-/// Waits until something is so, for a while that a busy machine keeps.
+/// Waits until a condition holds, with a timeout long enough for a busy machine.
 pub(crate) async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool) {
     let waiting = async {
         while !condition().await {

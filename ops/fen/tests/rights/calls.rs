@@ -1,4 +1,5 @@
-//! Calls of gRPC, by the client library: of each operation that has one beside the lines of `fen exec`.
+//! Dedicated gRPC calls through the client library, for each operation that has one in addition to its
+//! `fen exec` line.
 
 use super::requests::Subject;
 
@@ -14,7 +15,7 @@ use fen_ledger::search::Bounds;
 use fen_ledger::{Period, TransferSearch};
 use fen_terms::PeriodUnit;
 
-/// What somebody hears, in words.
+/// The result of a call, formatted as text.
 type CallReply = Result<String, ClientError>;
 
 #[allow(clippy::unnecessary_wraps, reason = "not every operation has a call")]
@@ -22,7 +23,7 @@ fn formatted<T: std::fmt::Debug>(result: Result<T, ClientError>) -> Option<CallR
     Some(result.map(|response| format!("{response:?}")))
 }
 
-/// A file that waits for a second person; nothing of it is done.
+/// Builds a file that awaits approval, with none of its items executed.
 pub(super) fn pending_file(subject: Subject) -> BatchOrder {
     BatchOrder::Enter(Box::new(BatchFile {
         key: subject.file(),
@@ -32,26 +33,26 @@ pub(super) fn pending_file(subject: Subject) -> BatchOrder {
         items: 1,
         sum: Amount::new(FILE_SUM),
         ledger: LedgerCode::new(subject.ledger),
-        // Years away.
+        // Years in the future.
         first_on: BusinessDate::new(40_000),
         needs_release: true,
         ..BatchFile::default()
     }))
 }
 
-/// A piece of that file's texts in which nothing stands.
+/// Builds an empty chunk of that file's remittance texts.
 fn empty_texts(subject: Subject) -> wire::TextsPiece {
     wire::TextsPiece { key: records::halves(subject.file()), ..wire::TextsPiece::default() }
 }
 
-/// What [`waiting_file`] comes to.
+/// The total amount of [`pending_file`].
 pub(super) const FILE_SUM: u128 = 9_000;
 
 fn access(request: &Request) -> String {
     serde_json::to_string(request).unwrap()
 }
 
-/// About payment files.
+/// Sends a payment file call.
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
 async fn file_call(client: &Client, operation: Operation, subject: Subject) -> Option<CallReply> {
     use Operation as Op;
@@ -78,7 +79,7 @@ async fn file_call(client: &Client, operation: Operation, subject: Subject) -> O
             client.batch(&BatchOrder::Enter(Box::new(file))).await
         }
         Op::Instruct => {
-            // No day is any of its days: the books refuse it.
+            // The instruction has no payment days, so the ledger rejects it.
             let instruction = Instruction {
                 name: format!("rent-{}", subject.id),
                 debit_account_id: AccountId::new(subject.account(1).into()),
@@ -98,7 +99,7 @@ async fn file_call(client: &Client, operation: Operation, subject: Subject) -> O
     })
 }
 
-/// About the customer file.
+/// Sends a customer record call.
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
 async fn customer_call(client: &Client, operation: Operation, subject: Subject) -> Option<CallReply> {
     use Operation as Op;
@@ -114,7 +115,7 @@ async fn customer_call(client: &Client, operation: Operation, subject: Subject) 
     formatted(client.access(&access(&Request::Customers(serde_json::to_value(request).unwrap()))).await)
 }
 
-/// About nodes, shards and access.
+/// Sends a call about nodes, shards or access.
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
 async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply> {
     use Operation as Op;
@@ -144,13 +145,13 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
             return formatted(client.access(&access(&Request::Withdraw { id: 999_999_999 })).await);
         }
         Op::LogIn => return formatted(client.access(&access(&Request::Link)).await),
-        // There is none: who may is told so.
+        // There is no such standby, and an authorised caller gets that error.
         Op::SwitchSites => client.promote("north").await,
         _other_group => return None,
     })
 }
 
-/// Asks for it, where there is such a call.
+/// Sends an operation's dedicated call, if it has one.
 #[allow(clippy::wildcard_enum_match_arm, reason = "not every operation has a call")]
 pub(super) async fn dedicated_call(client: &Client, operation: Operation, subject: Subject) -> Option<CallReply> {
     use Operation as Op;

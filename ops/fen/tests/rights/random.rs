@@ -1,8 +1,10 @@
-//! Random requests under random grants, for [`SECONDS`], or for as long as `FEN_RIGHTS_SECONDS` says; `FEN_SEED` repeats a run.
+//! Sends random requests under random grants for [`SECONDS`], or for `FEN_RIGHTS_SECONDS` if it is set.
+//! `FEN_SEED` reproduces a run.
 //!
-//! Requests come in rounds: each has every operation by every way on which it can be asked for, in any order, each for somebody else. Who has
-//! which roles changes all the time. What is wrong is told at once, and fails the test at its end. A run of [`LONG_SECONDS`] fails as well where
-//! some operation was not asked for by some role, by some way or under some scope.
+//! Requests are sent in rounds. Each round covers every operation through every interface that supports it,
+//! in random order and as random users. Roles are reassigned continually. A mismatch is printed immediately
+//! and fails the test at the end. A run of [`LONG_SECONDS`] also fails if any combination of operation, role,
+//! interface and scope was not covered.
 
 use super::requests::Subject;
 use super::{Observed, HeldRole, Expected, Interface, documented_outcome, adjust_for_interface, cells};
@@ -15,17 +17,18 @@ use fen_access::{Operation, Role};
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-/// How long random requests go on where nobody says.
+/// The default duration of a run.
 const SECONDS: u64 = 5;
-/// A run that is to have met everything.
+/// The duration from which a run must achieve full coverage.
 const LONG_SECONDS: u64 = 1_800;
-/// People at a time.
+/// The number of users.
 const USERS: u64 = 12;
-/// Requests until somebody has other roles, and until all that waits is taken back: only so many may wait.
+/// The number of requests between role changes, and between withdrawals of all pending proposals, whose
+/// number is limited.
 const REGRANT_EVERY: u64 = 60;
 const WITHDRAW_EVERY: u64 = 400;
 
-/// Numbers that follow from a seed: splitmix64.
+/// A seeded random number generator (splitmix64).
 struct Rng(u64);
 
 impl Rng {
@@ -45,7 +48,7 @@ impl Rng {
         all[self.index_below(all.len())]
     }
 
-    /// One to three roles, each with its own scope.
+    /// Generates one to three roles, each with its own scope.
     fn roles(&mut self) -> Vec<HeldRole> {
         let mut roles: Vec<HeldRole> = Vec::new();
         for _ in 0..=self.below(3) {
@@ -59,7 +62,7 @@ impl Rng {
         roles
     }
 
-    /// Every operation by every way that it has, in any order.
+    /// Returns every combination of operation and interface, in random order.
     fn round(&mut self) -> Vec<(Operation, Interface)> {
         let every = |operation: &Operation| Interface::ALL.map(|interface| (*operation, interface));
         let mut round: Vec<(Operation, Interface)> = Operation::ALL.iter().flat_map(every).collect();
@@ -71,7 +74,7 @@ impl Rng {
     }
 }
 
-/// What a scope is to a request.
+/// How a role's scope relates to a request.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum ScopeKind {
     Everywhere,
@@ -93,7 +96,7 @@ impl ScopeKind {
     }
 }
 
-/// What was met of everything that there is.
+/// The combinations covered so far.
 #[derive(Default)]
 struct Coverage {
     interfaces: BTreeSet<(Operation, Interface)>,
@@ -117,7 +120,7 @@ impl Coverage {
     }
 }
 
-/// Whether a reply tells of a currency.
+/// Returns whether a reply mentions a currency.
 fn mentions_currency(text: &str, ledger: u32) -> bool {
     ["\"ledger\":", "LedgerCode(", "file-"].iter().any(|prefix| text.contains(&format!("{prefix}{ledger}")))
 }
@@ -190,19 +193,20 @@ async fn random_requests_under_random_grants_match_the_docs() {
 }
 
 impl Bank {
-    /// Those who made them take back what waits.
+    /// Withdraws all pending proposals, each as its proposer.
     async fn withdraw_all(&self, reader: &str) {
         let Ok(AccessReply::Proposals(all)) = self.access_request(reader, &Request::Proposals).await else {
             panic!("no list")
         };
         for view in all {
             let proposer = view.proposal.by.short();
-            // What has ended is no matter.
+            // Ignore errors for proposals that have already ended.
             let _result = self.access_request(&proposer, &Request::Withdraw { id: view.proposal.id }).await;
         }
     }
 
-    /// Somebody has these roles alone from now on: one security officer asks for it, the other one agrees.
+    /// Replaces a user's roles with these. One security officer requests the change and the other approves
+    /// it.
     async fn regrant(&self, name: &str, roles: &[HeldRole]) {
         let principal = || name.parse().unwrap();
         let grant = |held: &HeldRole| AccessCommand::Grant {

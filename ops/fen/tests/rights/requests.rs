@@ -1,22 +1,23 @@
-//! A request for every operation, by each way on which it can be asked for. **A new operation does not compile before it has one here**, and is
-//! in both tests then.
+//! A request for every operation, for each interface that supports it. **A new operation does not compile
+//! until it has one here**, and is then included in both tests.
 
 use super::super::bank::{CNY, PRODUCT, account_of};
 
 use fen_access::Operation;
 
-/// What a request is about: accounts, a loan, a product and a reservation of one currency.
+/// The subject of a request: accounts, a loan, a product and a reservation in one currency.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Subject {
     pub(super) ledger: u32,
-    /// Nobody has used it, nor the nine behind it.
+    /// An unused id. The next nine are unused too.
     pub(super) id: u64,
-    /// In minor units, where something is moved.
+    /// The amount in minor units, for operations that move money.
     pub(super) amount: u64,
 }
 
 impl Subject {
-    /// The bank's own account is 0, customers' are 1 to 5; the last one has nothing.
+    /// Returns an account id. 0 is the bank's own account and 1 to 5 are customer accounts, of which the last
+    /// is empty.
     pub(super) fn account(self, number: u64) -> u64 {
         number + if self.ledger == CNY { 1_000 } else { 2_000 }
     }
@@ -29,7 +30,7 @@ impl Subject {
         if self.ledger == CNY { 102 } else { 103 }
     }
 
-    /// A payment between the first accounts.
+    /// Returns the id of a payment between the first accounts.
     pub(super) fn transfer(self) -> u64 {
         if self.ledger == CNY { 5 } else { 10 }
     }
@@ -38,7 +39,7 @@ impl Subject {
         if self.ledger == CNY { 9 } else { 19 }
     }
 
-    /// A payment file that waits for its release; its key is its currency's number.
+    /// Returns the key of a payment file that awaits approval, which equals its currency's number.
     pub(super) fn file(self) -> u128 {
         u128::from(self.ledger)
     }
@@ -48,28 +49,29 @@ impl Subject {
     }
 }
 
-/// A page of the console, or a form with its fields.
+/// A console page, or a form with its fields.
 #[derive(Clone, Debug)]
 pub(super) struct ConsolePage {
     pub(super) path: String,
-    /// `None` is a page that is looked at.
+    /// The form fields, or `None` for a GET request.
     pub(super) fields: Option<String>,
-    /// Whether it looks within what its reader may see, where others are to name a currency.
+    /// Whether the page searches everything that the user may see, whereas other interfaces must specify a
+    /// currency.
     pub(super) is_search_page: bool,
 }
 
-/// How an operation is asked for.
+/// The request for an operation in each interface.
 #[derive(Clone, Default, Debug)]
 pub(super) struct OperationRequest {
-    /// A line of `fen exec`, which gRPC and REST take, too.
+    /// A line for `fen exec`, which gRPC and REST also accept.
     pub(super) line: String,
-    /// Words of `fen`.
+    /// The command-line arguments for `fen`.
     pub(super) command: Vec<String>,
-    /// What REST answers.
+    /// The path of a REST GET request.
     pub(super) page: String,
     /// See [`ConsolePage`].
     pub(super) console: Option<ConsolePage>,
-    /// What a teller or a loan officer who may do everything does before, in the same currency.
+    /// A setup command that an unrestricted teller or loan officer runs first, in the same currency.
     pub(super) setup: String,
 }
 
@@ -94,14 +96,14 @@ impl OperationRequest {
         Self { console: Some(ConsolePage { path, fields: None, is_search_page: false }), ..self }
     }
 
-    /// A form, which bears an id.
+    /// Adds a console form, which carries an id.
     fn form(self, subject: Subject, path: String, fields: &str) -> Self {
         let fields = Some(format!("id={:032x}&{fields}", subject.id));
         Self { console: Some(ConsolePage { path, fields, is_search_page: false }), ..self }
     }
 }
 
-/// Customers' accounts, what is agreed on them, and payments.
+/// Returns the request for an operation on customer accounts, account agreements or payments.
 #[allow(clippy::too_many_lines, reason = "a few lines for each operation")]
 #[allow(clippy::wildcard_enum_match_arm, reason = "`asked` names them all")]
 fn account_request(operation: Operation, subject: Subject) -> Option<OperationRequest> {
@@ -127,7 +129,7 @@ fn account_request(operation: Operation, subject: Subject) -> Option<OperationRe
         ))
         .command(&format!("pay {first} {second} {major}"))
         .form(subject, form("pay"), &format!("to={second}&amount={major}&ledger={ledger}&sure=yes")),
-        // Once it has ended nobody knows of which currency it was.
+        // Once a reservation has ended, its currency is no longer known.
         Op::EndReservations => {
             let (pending, from, to) = (id + 5, subject.account(0), subject.account(4));
             let void = line(format!(
@@ -169,7 +171,7 @@ fn account_request(operation: Operation, subject: Subject) -> Option<OperationRe
             let transfer = subject.transfer();
             on_account("value_transfer", &format!(",\"transfer_id\":\"{transfer}\",\"value_on\":\"2026-03-02\""))
         }
-        // Between accounts of one customer; to another one's it is a payment.
+        // Use accounts of one customer; a sweep to another customer counts as a payment.
         Op::SetSweep => {
             let [own, savings] = [1, 2].map(|number| account_of(subject.account(0), number));
             line(format!(
@@ -181,12 +183,12 @@ fn account_request(operation: Operation, subject: Subject) -> Option<OperationRe
         Op::ReactivateDeposit => {
             on_account("reactivate_deposit", "").command(&format!("deposit reactivate {first}"))
         }
-        // The customer may do less than before.
+        // Restricts the customer.
         Op::SetCustomer => {
             let fourth = subject.account(4);
             line(format!("{{\"op\":\"set_customer\",\"account_id\":\"{fourth}\",\"state\":\"blocked\",\"ledger\":{ledger}}}"))
         }
-        // A record that a loan officer has set; it is blocked, and is to pay again.
+        // A loan officer has blocked the customer, and this request lifts the block.
         Op::LiftCustomer => {
             let state = |state: &str| {
                 format!("{{\"op\":\"set_customer\",\"account_id\":\"{third}\",\"state\":\"{state}\",\"ledger\":{ledger}}}")
@@ -220,7 +222,7 @@ fn account_request(operation: Operation, subject: Subject) -> Option<OperationRe
     })
 }
 
-/// Loans, by the names of `fen exec`.
+/// Returns the request for a loan operation, named as in `fen exec`.
 #[allow(clippy::wildcard_enum_match_arm, reason = "`asked` names them all")]
 fn loan_request(operation: Operation, subject: Subject) -> Option<OperationRequest> {
     use Operation as Op;
@@ -276,7 +278,7 @@ fn loan_request(operation: Operation, subject: Subject) -> Option<OperationReque
     })
 }
 
-/// A request for each operation.
+/// Returns the request for an operation.
 #[allow(clippy::too_many_lines, reason = "a few lines for each operation")]
 pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRequest {
     use Operation as Op;
@@ -323,7 +325,7 @@ pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRe
         }
         Op::ClosePeriod => line("{\"op\":\"close_period\",\"through\":\"2025-12-31\"}"),
         Op::ReopenPeriod => line("{\"op\":\"reopen_period\",\"from\":\"2025-12-01\"}"),
-        // A day that is closed already: the console says so to everybody, and asks for nothing.
+        // The day is already closed. The console reports that to every user without sending a request.
         Op::CloseDay => line("{\"op\":\"day_end\",\"through\":\"2026-03-01\"}")
             .command("day-end run --through 2026-03-01"),
         Op::ReadFiles => command("batch status").console_page("/console/files".to_owned()),
@@ -347,7 +349,7 @@ pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRe
             "/console/proposals/999999999/withdraw".to_owned(),
             "",
         ),
-        // Of nobody who is there: others' refusals are words of the answer.
+        // Filter by a nonexistent user, because other users' rejections would appear in the response text.
         Op::ReadAudit => command("audit --who nobody").console_page("/console/audit?who=nobody".to_owned()),
         Op::ReadNames => command("customer find nobody").console_page(format!("/console/customers/{account}")),
         Op::ChangeNames => command(&format!("customer {account} --name Anna")).form(
@@ -361,7 +363,7 @@ pub(super) fn request_for(operation: Operation, subject: Subject) -> OperationRe
             "",
         ),
         Op::LogIn => command("console"),
-        // Programs ask for these: see `calls.rs`.
+        // Only programs request these; see `calls.rs`.
         Op::ReadTexts
         | Op::CancelFile
         | Op::SubmitFile

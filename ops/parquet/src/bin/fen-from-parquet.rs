@@ -1,8 +1,9 @@
-//! `fen-from-parquet`: a payment file in Parquet as the CSV that `fen batch` takes.
+//! `fen-from-parquet`: converts a Parquet payment file to the CSV that `fen batch` accepts.
 //!
-//! Columns keep their names, so the rules under which the file is submitted map them (`[csv.columns]`, `csv.ignore`).
-//! Texts, whole numbers, DECIMAL and DATE are written as they are; nothing is rounded, so a column of floating point or
-//! of bytes refuses the file. Rows are read one after the other: memory is that of a row group's pages.
+//! Columns keep their names, so the rules that the file is submitted with can map them (`[csv.columns]`,
+//! `csv.ignore`). Strings, integers, DECIMAL and DATE are written unchanged. Nothing is rounded, so a file
+//! with a floating-point or binary column is rejected. Rows are streamed, so memory use is that of one row
+//! group's pages.
 
 use clap::Parser;
 use parquet::file::reader::{FileReader as _, SerializedFileReader};
@@ -34,7 +35,7 @@ struct Arguments {
     out: PathBuf,
 }
 
-/// Why there is no CSV: the words, and the exit code.
+/// A failed conversion: the exit code and the message.
 #[derive(Debug)]
 struct ExitError(u8, String);
 
@@ -86,7 +87,7 @@ fn cells(row: &Row) -> Result<Vec<String>, String> {
         .collect()
 }
 
-/// A value as text, if it has one exact form.
+/// Converts a value to text, if it has an exact representation.
 fn cell(field: &Field) -> Result<String, &'static str> {
     Ok(match field {
         Field::Null => String::new(),
@@ -118,7 +119,7 @@ fn cell(field: &Field) -> Result<String, &'static str> {
     })
 }
 
-/// A line of CSV; every cell in quotes, so that no text means anything else.
+/// Writes one CSV line. Every cell is quoted, so that no text is misinterpreted.
 fn write_line(out: &mut impl Write, cells: impl Iterator<Item = String>) -> std::io::Result<()> {
     for (index, cell) in cells.enumerate() {
         let comma = if index > 0 { "," } else { "" };
@@ -136,7 +137,8 @@ mod tests {
     use parquet::schema::parser::parse_message_type;
     use std::sync::Arc;
 
-    /// Two payments: an id, an amount with two decimals, a day that one of them leaves out, and a rate if it is wanted.
+    /// Writes two payments with an id, an amount with two decimals, a date that one of them omits, and
+    /// optionally a rate.
     fn write(path: &Path, rate: Option<f64>) {
         let rate_column = if rate.is_some() { "REQUIRED DOUBLE rate;" } else { "" };
         let schema = format!(

@@ -1,4 +1,5 @@
-//! The topic with a relay's position: its last committed record says how far the events are, and who wrote them.
+//! The topic that stores a relay's position. Its last committed record holds the delivered position and the
+//! id of the relay that wrote it.
 
 use super::{REQUEST_TIMEOUT, error_message};
 use rdkafka::config::ClientConfig;
@@ -8,38 +9,38 @@ use rdkafka::{Message as _, Offset, TopicPartitionList};
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
-/// Who is not there is named by then.
+/// Timeout for metadata requests, after which a missing broker or topic is reported.
 const METADATA_TIMEOUT: Duration = Duration::from_secs(4);
-/// All records have one key, so that a compacted topic keeps the last one.
+/// The key of every record, so that topic compaction retains the last one.
 pub(super) const KEY: &str = "position";
-/// So many records are looked at from the end on; more where there is none among them.
+/// Number of records to scan at the end of the topic. The window grows if it contains no committed record.
 const SCAN_RECORDS: i64 = 100;
 
-/// A record.
+/// A record in the positions topic.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub(super) struct PositionRecord {
     pub(super) position: String,
     pub(super) relay: String,
-    /// The relay has ended, and another one need not wait.
+    /// Whether the relay has shut down, so that another one can take over without waiting.
     #[serde(default)]
     pub(super) has_left: bool,
 }
 
 impl PositionRecord {
-    /// As it is written.
+    /// Serialises the record as JSON.
     pub(super) fn to_json(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
     }
 }
 
-/// See the module.
+/// A reader of the positions topic. See the module documentation.
 pub(super) struct PositionTopic {
     consumer: BaseConsumer,
     topic: String,
 }
 
 impl PositionTopic {
-    /// Reads what is committed, and never says how far it has read.
+    /// Creates a consumer that reads only committed records and never commits offsets.
     pub(super) fn open(client: &ClientConfig, topic: &str) -> Result<Self, String> {
         let mut client = client.clone();
         for (name, value) in [
@@ -48,7 +49,7 @@ impl PositionTopic {
             ("enable.auto.commit", "false"),
             ("enable.partition.eof", "true"),
             ("allow.auto.create.topics", "false"),
-            // The end of the topic is told at once, not after waiting for more.
+            // Report the end of the topic immediately instead of waiting for more records.
             ("fetch.wait.max.ms", "10"),
         ] {
             client.set(name, value);
@@ -59,7 +60,7 @@ impl PositionTopic {
         Ok(positions)
     }
 
-    /// How many partitions a topic has; one that is not there is named.
+    /// Returns the number of partitions of a topic, or an error if it does not exist.
     pub(super) fn partition_count(&self, topic: &str) -> Result<i32, String> {
         let metadata = self.consumer.fetch_metadata(Some(topic), METADATA_TIMEOUT);
         let metadata = metadata.map_err(|error| format!("Kafka does not answer: {}", error_message(&error)))?;
@@ -77,12 +78,12 @@ impl PositionTopic {
         self.consumer.fetch_watermarks(topic, partition, REQUEST_TIMEOUT).map_err(|error| error_message(&error))
     }
 
-    /// Moves on with each record.
+    /// Returns the high watermark, which advances with each record.
     pub(super) fn high_watermark(&self) -> Result<i64, String> {
         Ok(self.watermarks(&self.topic, 0)?.1)
     }
 
-    /// Whether nothing was ever written to a topic.
+    /// Returns whether nothing has ever been written to a topic.
     pub(super) fn is_empty(&self, topic: &str, partitions: i32) -> Result<bool, String> {
         for partition in 0..partitions {
             if self.watermarks(topic, partition)?.1 > 0 {
@@ -92,7 +93,7 @@ impl PositionTopic {
         Ok(true)
     }
 
-    /// The last record.
+    /// Returns the last committed record.
     pub(super) fn last(&self) -> Result<Option<PositionRecord>, String> {
         let (begin, high_watermark) = self.watermarks(&self.topic, 0)?;
         if begin == high_watermark {
@@ -102,7 +103,7 @@ impl PositionTopic {
         loop {
             let from = begin.max(high_watermark - window);
             let found = self.last_from(from);
-            // Else it would go on reading for as long as the relay runs.
+            // Otherwise the consumer would keep fetching for as long as the relay runs.
             self.consumer.unassign().map_err(|error| error_message(&error))?;
             let found = found?;
             if found.is_some() || from == begin {

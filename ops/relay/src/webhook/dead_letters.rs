@@ -1,5 +1,5 @@
-//! Events that an endpoint did not take after all tries: each a file with what was to be sent and why it failed last, until somebody has it
-//! sent again.
+//! Dead-letter storage for events that an endpoint did not accept after all retries. Each event is a file
+//! with the payload and the last error, retained until an operator replays it.
 
 use crate::event::RelayEvent;
 use crate::state::write_atomically;
@@ -7,12 +7,12 @@ use serde_json::{Value, json};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The folder of one webhook's.
+/// The dead-letter directory of one webhook.
 #[derive(Clone, Debug)]
 pub(crate) struct DeadLetters(PathBuf);
 
 impl DeadLetters {
-    /// In the folder of a webhook.
+    /// Opens the dead-letter directory inside a webhook's directory.
     pub(crate) fn open(webhook: &Path) -> io::Result<Self> {
         let directory = webhook.join("set-aside");
         std::fs::create_dir_all(&directory)?;
@@ -23,14 +23,14 @@ impl DeadLetters {
         self.0.join(format!("{id}.json"))
     }
 
-    /// Keeps an event. Once this returns, it survives a loss of power.
+    /// Stores an event. Once this returns, the event survives a power failure.
     pub(crate) fn put(&self, event: &RelayEvent, reason: &str) -> io::Result<()> {
-        // As a text, so that the same bytes are sent again.
+        // Store the body as a string so that a replay sends the same bytes.
         let record = json!({ "reason": reason, "body": event.body });
         write_atomically(&self.file(&event.id), &format!("{record}\n"))
     }
 
-    /// The ids of all, the oldest first within a shard.
+    /// Returns all event ids, oldest first within each shard.
     pub(crate) fn ids(&self) -> io::Result<Vec<String>> {
         let mut ids = Vec::new();
         for entry in std::fs::read_dir(&self.0)? {
@@ -43,19 +43,19 @@ impl DeadLetters {
         Ok(ids)
     }
 
-    /// One of them.
+    /// Reads one event.
     pub(crate) fn get(&self, id: &str) -> io::Result<RelayEvent> {
         let record: Value = serde_json::from_str(&std::fs::read_to_string(self.file(id))?)?;
         let body = record["body"].as_str().ok_or_else(|| io::Error::other("it has no body"))?.to_owned();
         Ok(RelayEvent { id: id.to_owned(), shard: 0, customer: 0, time: 0, body })
     }
 
-    /// The endpoint has taken it.
+    /// Removes an event after the endpoint has accepted it.
     pub(crate) fn remove(&self, id: &str) -> io::Result<()> {
         std::fs::remove_file(self.file(id))
     }
 
-    /// How many there are.
+    /// Returns the number of stored events.
     pub(crate) fn count(&self) -> u64 {
         std::fs::read_dir(&self.0).map_or(0, |entries| u64::try_from(entries.count()).unwrap_or(u64::MAX))
     }

@@ -1,4 +1,4 @@
-//! An HTTP endpoint: signs an event, sends it, and says what became of it.
+//! An HTTP webhook endpoint: signs an event, sends it and reports the result.
 
 use crate::config::WebhookConfig;
 use crate::event::RelayEvent;
@@ -20,12 +20,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// How much of an answer is read.
+/// The maximum number of response bytes that are read.
 const RESPONSE_BYTES_MAX: usize = 16 << 10;
-/// How much of it is told.
+/// The maximum number of response characters included in an error message.
 const EXCERPT_CHARS_MAX: usize = 200;
 
-/// See the module.
+/// An HTTP webhook endpoint. See the module documentation.
 pub(crate) struct Endpoint {
     client: Client<HttpsConnector<HttpConnector>, Full<Bytes>>,
     url: Uri,
@@ -33,7 +33,7 @@ pub(crate) struct Endpoint {
     timeout: Duration,
 }
 
-/// Why an event was not taken, and how long the endpoint asks to wait.
+/// A failed delivery: the reason, and the retry delay that the endpoint requested.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct DeliveryError {
     pub(crate) reason: String,
@@ -44,7 +44,7 @@ fn delivery_error(reason: impl Into<String>) -> DeliveryError {
     DeliveryError { reason: reason.into(), retry_delay: None }
 }
 
-/// Whom to trust: those of a file, or the system's.
+/// Loads the trusted CA certificates from a file, or from the system store.
 fn root_certificates(file: Option<&Path>) -> Result<RootCertStore, RelayError> {
     let mut roots = RootCertStore::empty();
     let certificates: Vec<CertificateDer<'static>> = match file {
@@ -57,7 +57,7 @@ fn root_certificates(file: Option<&Path>) -> Result<RootCertStore, RelayError> {
     Ok(roots)
 }
 
-/// An error with what lies below it: the reason is mostly there.
+/// Formats an error with its chain of sources, which usually holds the real cause.
 fn error_chain(error: &dyn Error) -> String {
     let mut messages = vec![error.to_string()];
     let mut cause = error.source();
@@ -76,7 +76,7 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
 }
 
 impl Endpoint {
-    /// Of a configuration; connects when the first event is sent.
+    /// Creates an endpoint from its configuration. It connects when the first event is sent.
     pub(crate) fn new(config: &WebhookConfig) -> Result<Self, RelayError> {
         let config_error = |reason: String| RelayError::usage(format!("webhook '{}': {reason}", config.name));
         let roots = root_certificates(config.authority.as_deref())?;
@@ -95,7 +95,7 @@ impl Endpoint {
         })
     }
 
-    /// Sends an event once.
+    /// Makes one attempt to deliver an event.
     pub(crate) async fn send(&self, event: &RelayEvent) -> Result<(), DeliveryError> {
         let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
         let request = Request::post(self.url.clone())
@@ -115,7 +115,7 @@ impl Endpoint {
     async fn post(&self, request: Request<Full<Bytes>>) -> Result<(), DeliveryError> {
         let response = self.client.request(request).await.map_err(|error| delivery_error(error_chain(&error)))?;
         let (status, retry_delay) = (response.status(), retry_after(response.headers()));
-        // Read to its end, a connection serves the next event, too.
+        // Read the body to the end so that the connection can be reused for the next event.
         let body = Limited::new(response.into_body(), RESPONSE_BYTES_MAX).collect().await;
         if status.is_success() {
             return Ok(());

@@ -1,7 +1,8 @@
-//! The events that are under way to an endpoint, in the order of the feed.
+//! The events that are in flight to an endpoint, in feed order.
 //!
-//! **Invariant.** The position moves on to the first event that has neither been taken nor set aside, and no further. So none is lost, whatever
-//! breaks, and what is sent again is no more than the window holds.
+//! **Invariant.** The position never advances past the first event that is neither delivered nor
+//! dead-lettered. No failure can therefore lose an event, and redelivery is limited to the contents of the
+//! window.
 
 use crate::event::RelayEvent;
 use crate::feed::EventPage;
@@ -9,18 +10,18 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-/// No further page is taken while so many events are under way.
+/// No further page is accepted while this many events are in flight.
 const EVENTS_MAX: usize = 1_024;
 
-/// A page of which something is still under way.
+/// A page with events still in flight.
 struct InFlightPage {
     remaining: usize,
     position: String,
-    /// When the cluster told it, if it was all that there was.
+    /// When the page was received from the cluster, if it reached the end of the feed.
     caught_up_at: Option<SystemTime>,
 }
 
-/// See the module.
+/// The window of in-flight events. See the module documentation.
 #[derive(Default)]
 pub(crate) struct DeliveryWindow {
     pages: VecDeque<InFlightPage>,
@@ -30,7 +31,7 @@ pub(crate) struct DeliveryWindow {
     in_flight: usize,
 }
 
-/// How far the endpoint has everything.
+/// The position up to which all events have been handled.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) struct DeliveryPosition {
     pub(crate) position: String,
@@ -38,12 +39,12 @@ pub(crate) struct DeliveryPosition {
 }
 
 impl DeliveryWindow {
-    /// Whether a further page has room.
+    /// Returns whether the window can accept another page.
     pub(crate) fn has_capacity(&self) -> bool {
         self.waiting.is_empty() && self.in_flight < EVENTS_MAX
     }
 
-    /// Takes a page.
+    /// Adds a page to the window.
     pub(crate) fn push_page(&mut self, page: EventPage) {
         let number = self.first + self.pages.len();
         let caught_up_at = page.is_end.then_some(page.received_at);
@@ -51,14 +52,14 @@ impl DeliveryWindow {
         self.waiting.extend(page.events.into_iter().map(|event| (number, Arc::new(event))));
     }
 
-    /// The next event to send, and the number of its page.
+    /// Returns the next event to send and the number of its page.
     pub(crate) fn next(&mut self) -> Option<(usize, Arc<RelayEvent>)> {
         let next = self.waiting.pop_front();
         self.in_flight += usize::from(next.is_some());
         next
     }
 
-    /// An event of a page was taken, or set aside.
+    /// Records that an event of this page was delivered or dead-lettered.
     pub(crate) fn mark_done(&mut self, page: usize) {
         self.in_flight -= 1;
         if let Some(page) = self.pages.get_mut(page - self.first) {
@@ -66,7 +67,7 @@ impl DeliveryWindow {
         }
     }
 
-    /// Lets go of the pages of which all is done; how far that is, if it is further than before.
+    /// Drops the leading completed pages and returns the new position, if it advanced.
     pub(crate) fn advance(&mut self) -> Option<DeliveryPosition> {
         let mut done = None;
         while let Some(page) = self.pages.pop_front_if(|page| page.remaining == 0) {

@@ -1,4 +1,4 @@
-//! What a file holds and what would become of it: the findings of `fen batch check`, and the form that submits it.
+//! The result page of a file check: the findings of `fen batch check`, and the form that submits the file.
 
 use crate::layout::{self, TableColumn, Severity, items, table};
 use crate::session::Session;
@@ -12,7 +12,7 @@ use fen_terms::shown::{count, decimal};
 use fen_workflows::files::Check;
 use maud::{Markup, html};
 
-/// What the file is submitted with.
+/// The parameters with which the file is submitted.
 pub(super) struct SubmitParameters<'a> {
     pub(super) upload: String,
     pub(super) rules: &'a str,
@@ -50,7 +50,7 @@ pub(super) fn page(session: &Session, check: &Check, parameters: &SubmitParamete
     }
 }
 
-/// What happens otherwise than one may think.
+/// Renders warnings about behaviour that the user may not expect.
 fn notes(strings: &Staff, check: &Check) -> Markup {
     let (inspection, file) = (&check.inspection, &check.inspection.file);
     let mut notes: Vec<String> = Vec::new();

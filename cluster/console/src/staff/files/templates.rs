@@ -1,4 +1,4 @@
-//! Files to be filled in by a spreadsheet and sent here: the columns that are needed, and a row that shows how.
+//! Spreadsheet templates for payment files, with the required columns and an example row.
 
 use super::super::forms::PageResult;
 use super::super::show;
@@ -10,10 +10,10 @@ use axum::http::header;
 use axum::response::IntoResponse;
 use maud::{Markup, html};
 
-/// By it spreadsheets know that letters are UTF-8.
+/// The byte-order mark, by which spreadsheets recognise UTF-8.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
-/// The name of each, and its rows.
+/// The file name and content of each template.
 const TEMPLATES: [(&str, &str); 3] = [
     (
         "payments.csv",
@@ -36,7 +36,7 @@ fn title(strings: &People, name: &str) -> &'static str {
     }
 }
 
-/// The ways to them.
+/// Renders the download links.
 pub(super) fn links(session: &Session) -> Markup {
     let strings = &session.messages().people;
     html! {

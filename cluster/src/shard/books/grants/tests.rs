@@ -1,4 +1,4 @@
-//! Grants at their place in a shard's log, as somebody meets them who pays.
+//! Tests that a paying caller is authorised against the grants at the current position of a shard's log.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -34,7 +34,7 @@ fn new_ledger(behaviour: u16) -> ShardLedger {
     ShardLedger::new(1, shard, CrossShardTable::default(), None).with_behaviour(behaviour, behaviour).unwrap()
 }
 
-/// Some grants, and the books' log with them.
+/// A set of grants and a shard ledger that receives them.
 struct GrantsFixture {
     access: Access,
     ledger: ShardLedger,
@@ -70,7 +70,7 @@ impl GrantsFixture {
         self.access.change(AccessChange::Order { order: change_access, by: None, at: 1, proposal: None }).unwrap();
     }
 
-    /// The shard hears of all grants.
+    /// Sends all grant updates to the shard.
     fn sync_grants(&mut self) {
         while let Some(update) = self.access.update(self.ledger.grants().version()) {
             self.apply(kind::GRANTS, &serde_json::to_vec(&update).unwrap());
@@ -97,7 +97,8 @@ impl GrantsFixture {
         }
     }
 
-    /// What somebody hears who pays, as let in by a gateway that knows so many changes.
+    /// Makes a payment as admitted by a gateway that knows `grants_version` grant changes, and returns the
+    /// response.
     fn pay(&mut self, callers: &str, amount: u128, grants_version: u32) -> Bytes {
         let transfer = self.transfer(amount);
         self.submit(callers, grants_version, (book::CREATE_TRANSFERS, transfer.as_bytes()))
@@ -146,7 +147,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     assert!(bank.rejection("person/clerk, released by person/sun", 501).contains("person/sun lacks"));
     assert_eq!(parse_rejection(&bank.pay("person/clerk, released by person/chief", 501, 0)), None);
 
-    // The node that let her in knows more than the shard: her grant may be on its way.
+    // The admitting node has newer grants than the shard, so the caller's grant may still be in flight.
     let grants_version = bank.ledger.grants().version() + 1;
     assert_eq!(&bank.pay("person/new", 5, grants_version)[..], WRONG_SHARD);
     let order = AccessCommand::Revoke { principal: parse_principal("chief"), role: None };
@@ -166,7 +167,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     bank.sync_grants();
     assert!(bank.rejection("person/chief", 5).contains("lacks the role"));
 
-    // Kept and opened again, it is the same; and told twice, it changes nothing.
+    // Grants survive serialisation, and applying an update twice changes nothing.
     let serialized = serde_json::to_vec(bank.ledger.grants()).unwrap();
     assert_eq!(serde_json::from_slice::<ShardGrants>(&serialized).unwrap(), *bank.ledger.grants());
     let (before, records) = (bank.ledger.digest(), bank.ledger.shard().book().tail().next_number());
@@ -176,7 +177,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     assert_eq!((bank.ledger.digest(), bank.ledger.shard().book().tail().next_number()), (before, records));
 }
 
-/// A clerk who may move 500 alone, and 1,000 a day, under two names; and a chief who may move anything.
+/// Sets up a teller with two names who may move 500 alone and 1,000 per day, and a supervisor without limits.
 fn limited(behaviour: u16) -> GrantsFixture {
     let mut bank = GrantsFixture::with_behaviour(behaviour);
     let scope = Scope { ledgers: [156].into(), up_to: Some(500), per_day: Some(1_000), ..Scope::default() };
@@ -199,7 +200,7 @@ fn small_payments_count_towards_the_daily_limit() {
         |bank: &mut GrantsFixture| bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, first.as_bytes()));
     assert!(is_allowed(&pay_first(&mut bank)));
     assert!(is_allowed(&bank.pay("person/clerk", 400, 0)));
-    // 800 were paid; 400 more would be 1,200, under whichever name.
+    // 800 has been paid; another 400 would make 1,200, under either name.
     for name in ["person/clerk", "person/desk"] {
         assert!(bank.rejection(name, 400).contains("10.00 CNY a day"), "{name}");
     }
@@ -207,7 +208,7 @@ fn small_payments_count_towards_the_daily_limit() {
     assert!(is_allowed(&bank.pay("person/clerk, released by person/chief", 400, 0)));
     assert!(is_allowed(&bank.pay("person/desk", 200, 0)), "what the chief released is on the chief's word");
     assert!(bank.rejection("person/clerk", 1).contains("a day"));
-    // A payment that the books refuse was none.
+    // A payment that the ledger rejects does not count.
     bank.now += NANOSECONDS_PER_DAY;
     let invalid = Transfer { credit_account_id: AccountId::new(99), ..bank.transfer(500) };
     for _ in 0..3 {
@@ -215,7 +216,7 @@ fn small_payments_count_towards_the_daily_limit() {
     }
     assert!(is_allowed(&bank.pay("person/clerk", 500, 0)) && is_allowed(&bank.pay("person/clerk", 500, 0)));
     assert!(!is_allowed(&bank.pay("person/clerk", 1, 0)));
-    // Kept and opened again, it is the same.
+    // Grants survive serialisation.
     let serialized = serde_json::to_vec(bank.ledger.grants()).unwrap();
     assert_eq!(serde_json::from_slice::<ShardGrants>(&serialized).unwrap(), *bank.ledger.grants());
 }
@@ -250,14 +251,14 @@ fn posting_a_reservation_counts_against_the_poster() {
         assert_eq!(end(&singles[3], all, post), None);
         let mut end_chain = |chain: &[Transfer; 2], flags| {
             let id = bank.transfer(0).id;
-            // Each member has the next id.
+            // Each event of the chain takes the next id.
             bank.transfers += 1;
             let end = ChainEnd { id, pending_id: chain[0].id, flags, ..ChainEnd::default() };
             parse_rejection(&bank.submit("person/clerk", 0, (book::END_CHAINS, end.as_bytes())))
         };
         assert_eq!(end_chain(&chains[0], post).is_some(), counts, "behaviour {behaviour}");
         assert_eq!(end_chain(&chains[1], void), None);
-        // 800 were posted; 300 more would be 1,100.
+        // 800 has been posted; another 300 would make 1,100.
         assert_eq!(parse_rejection(&bank.pay("person/clerk", 300, 0)).is_some(), counts, "behaviour {behaviour}");
         assert_eq!(parse_rejection(&bank.pay("person/clerk", 200, 0)), None);
     }
@@ -298,13 +299,13 @@ fn reserve_and_post_in_one_command_frees_no_allowance() {
         flags: TransferFlags::POST_PENDING_TRANSFER,
         ..Transfer::default()
     };
-    // A chain is one payment, so it is within the 500 that the clerk may move alone.
+    // A chain is one payment, so it is within the 500 that the teller may move alone.
     let flags = TransferFlags::PENDING.with(TransferFlags::LINKED);
     let reservation = Transfer { flags, ..bank.transfer(500) };
     let both = [reservation, ends(&mut bank, reservation.id)];
     let response = bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, both.as_bytes()));
     assert!(unpack_results(&response).unwrap().iter().all(|result| result.status == 0));
-    // 500 were paid, and 500 more are the day's rest.
+    // 500 has been paid, and another 500 uses up the daily limit.
     let end = ends(&mut bank, foreign_pending.id);
     assert_eq!(parse_rejection(&bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, end.as_bytes()))), None);
     assert!(bank.rejection("person/clerk", 1).contains("a day"));
@@ -323,7 +324,7 @@ fn a_void_can_end_a_chain() {
             flags: TransferFlags::VOID_PENDING_TRANSFER,
             ..Transfer::default()
         },
-        // Behind the chain, a payment of its own.
+        // A separate payment after the chain.
         bank.transfer(300),
     ];
     let response = bank.submit("person/clerk", 0, (book::CREATE_TRANSFERS, chain.as_bytes()));
@@ -376,7 +377,7 @@ fn teller_lifts_only_teller_set_limits() {
         parse_rejection(&bank.submit(caller, 0, (book::AGREEMENTS, &command)))
     };
     let (blocked, active) = (CustomerState::Blocked, CustomerState::Active);
-    // Of customer 1 the teller's own, of customer 2 a loan officer's.
+    // Customer 1's limits are set by the teller, customer 2's by a loan officer.
     assert_eq!(set(&mut bank, "person/clerk", 1, blocked, Some(5)), None);
     assert_eq!(set(&mut bank, "person/desk", 1, active, None), None);
     assert_eq!(set(&mut bank, "person/li", 2, active, Some(1_000)), None);

@@ -1,11 +1,15 @@
-//! **One table: every act in every circumstance**, on one book, on two shards, and across a shard's split.
+//! **A table-driven test of every operation under every condition**, on one book, on two shards, and across a
+//! shard split.
 //!
-//! [`ACTS`] says what can be asked of the bank, and [`REFUSED`] what a circumstance keeps from being done, and by which rule of the manual
-//! (`docs/accounts.md`, `receivables.md`, `loans.md`, `deposits.md`). What no line names is done. [`changes`] says what then is different, for
-//! everybody. Nothing of it is recorded from a run.
+//! [`ACTS`] lists the operations that the bank supports. [`RULES`] lists the conditions that block them, with
+//! the relevant rule from the manual (`docs/accounts.md`, `receivables.md`, `loans.md`, `deposits.md`). An
+//! operation that matches no row succeeds. [`expected_changes`] gives the expected effect on all parties.
+//! None of this is recorded from a run.
 //!
-//! After each cell the act is sent again, which does nothing; what can be taken back is, and then it never was; and all that tells of the past
-//! must tell the same (`afterwards`). A new command or order of the book does not compile before it has an act here, or a reason why not (`asked`).
+//! After each cell, the operation is sent again, which must have no effect. If it is reversible, it is
+//! reversed, which must restore the earlier state. All views of history must then agree (`history_views`). A
+//! new command or operation of the book does not compile until it has an entry here or a reason for having
+//! none (`requests`).
 
 use super::*;
 use Condition::{
@@ -24,7 +28,7 @@ mod fixture;
 
 macro_rules! acts {
     ($($(#[$doc:meta])* $act:ident: $kind:ident,)*) => {
-        /// What somebody asks of the bank.
+        /// An operation requested from the bank.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
         enum Act {
             $($(#[$doc])* $act,)*
@@ -42,20 +46,20 @@ macro_rules! acts {
     };
 }
 
-/// What an act is: acts of one kind go by the same rules.
+/// The category of an operation. Operations of one kind follow the same rules.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum OperationKind {
-    /// Anna moves money out of an account by her own decision, now: she is judged.
+    /// Anna initiates an outgoing payment now, so her state and limits are checked.
     Pays,
-    /// Money comes to her that was not hers.
+    /// She receives money from another party.
     Receives,
-    /// What was allowed before is carried out or let go.
+    /// A previously authorised reservation is posted or released.
     Resolves,
-    /// The bank takes back what was done before: that is its own act.
+    /// The bank reverses an earlier operation on its own authority.
     Reverses,
-    /// She gets money of a loan.
+    /// She receives loan funds.
     Borrows,
-    /// She pays for one: what is owed is owed.
+    /// She repays a loan, which is an existing obligation.
     Repays,
     /// No money moves.
     Agrees,
@@ -66,52 +70,52 @@ acts! {
     Pay: Pays,
     /// She moves money to her other account.
     MoveOwn: Pays,
-    /// She draws cash from the bank's own account.
+    /// She withdraws cash from the bank's own account.
     Withdraw: Pays,
-    /// She buys dollars of the bank: two transfers, which are one act.
+    /// She buys dollars from the bank: two transfers that form one operation.
     Exchange: Pays,
     /// She reserves money for the shop.
     Reserve: Pays,
-    /// She buys a part of what the mill owes the shop.
+    /// She buys part of the receivable that the mill owes the shop.
     BuyPart: Pays,
-    /// She repays what is due of her loan next year.
+    /// She repays loan instalments that are due next year.
     RepayAhead: Pays,
     /// The bank pays her.
     PaidByBank: Receives,
     /// The shop pays her.
     PaidByShop: Receives,
-    /// The bank buys a part of what the mill owes her.
+    /// The bank buys part of the receivable that the mill owes her.
     SellPart: Receives,
     /// The bank opens a third account for her, with a balance.
     OpenWithBalance: Receives,
-    /// What she had reserved is paid,
+    /// Her reservation is posted.
     Post: Resolves,
-    /// or paid with all of its chain,
+    /// Her reservation is posted together with its entire chain.
     PostChain: Resolves,
-    /// or released,
+    /// Her reservation is voided.
     Void: Resolves,
-    /// or its time runs out.
+    /// Her reservation expires.
     Lapse: Resolves,
-    /// What she had paid the shop is taken back.
+    /// Her payment to the shop is reversed.
     TakeBackPayment: Reverses,
-    /// What she had bought of a claim goes back to the shop.
+    /// Her purchase of part of a receivable is reversed, and the part returns to the shop.
     TakeBackPurchase: Reverses,
-    /// What she had sold of one comes back to her.
+    /// Her sale of part of a receivable is reversed, and the part returns to her.
     TakeBackSale: Reverses,
-    /// A repayment is taken back.
+    /// A repayment is reversed.
     TakeBackRepayment: Reverses,
     Lend: Borrows,
-    /// A loan that is dated back into last December.
+    /// A loan backdated to last December.
     LendLate: Borrows,
-    /// Her bank calls a repayment back.
+    /// Her bank charges a repayment back.
     ChargeBack: Borrows,
-    /// She gets back what she had repaid too much.
+    /// Her overpayment is refunded.
     Refund: Borrows,
     Repay: Repays,
-    /// A repayment that is dated back before the last event, into last December.
+    /// A repayment backdated to last December, before the latest event.
     RepayLate: Repays,
     Prepay: Repays,
-    /// Something comes in for a loan that was written off.
+    /// A recovery on a loan that was written off.
     Recover: Repays,
     OpenLine: Agrees,
     Charge: Agrees,
@@ -135,50 +139,51 @@ acts! {
     SetCustomer: Agrees,
     RecordDecision: Agrees,
     WithdrawConsent: Agrees,
-    /// The books of last November are closed to value dates,
+    /// Last November is closed to value dating.
     ClosePeriod: Agrees,
-    /// or opened again.
+    /// Last November is reopened.
     ReopenPeriod: Agrees,
-    /// The bank enters something that counts on a day of last December.
+    /// The bank posts an entry with a value date in last December.
     EnterLate: Agrees,
-    /// Anna confirms what she owes the shop.
+    /// Anna confirms a receivable that she owes the shop.
     ConfirmClaim: Agrees,
-    /// She passes on a part of what the mill owes her.
+    /// She assigns part of the receivable that the mill owes her.
     PassPart: Agrees,
 }
 
-/// How things stand with Anna when it happens; what she reserved or paid before was allowed then.
+/// Anna's state at the time of the operation. Her earlier reservations and payments were allowed when they
+/// were made.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Condition {
-    /// Nothing is in the way.
+    /// No restrictions apply.
     Unrestricted,
-    /// Several days have been closed by one order.
+    /// Several days have been closed by one command.
     DaysClosedAtOnce,
-    /// Last December takes no value dates any more.
+    /// Last December no longer accepts value dates.
     MonthClosed,
     /// A reservation has closed her account.
     AccountClosed,
-    /// She is no customer any more.
+    /// She is no longer a customer.
     CustomerClosed,
-    /// Nothing has moved on her account for longer than its product allows.
+    /// Her account has been inactive for longer than its product allows.
     Dormant,
     Blocked,
     Deceased,
-    /// A court holds all that she has.
+    /// A court order holds her entire balance.
     Held,
-    /// She has spent all that she has.
+    /// She has spent her entire balance.
     Empty,
-    /// She has spent more than she has, as her overdraft allows.
+    /// She is overdrawn within her overdraft limit.
     Overdrawn,
-    /// Her overdraft would let her owe more, her limits do not.
+    /// Her overdraft would allow more debt, but her customer limits do not.
     AtOwedMax,
-    /// Her limits are in dollars, and used up.
+    /// Her limits are in dollars and are used up.
     LimitsInDollars,
-    /// She may pay nothing more today.
+    /// She has reached her daily payment limit.
     AtDayMax,
-    /// She may hold nothing more.
+    /// She has reached her maximum balance.
     AtBalanceMax,
-    /// The rule of her account allows nothing more.
+    /// She has reached the total allowed by her account's spending rule.
     AtTotalMax,
 }
 
@@ -201,36 +206,36 @@ const CONDITIONS: [Condition; 16] = [
     AtTotalMax,
 ];
 
-/// Where Anna is served, and the shop and the mill.
+/// The distribution of Anna, the shop and the mill over shards.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Topology {
     OneBook,
     TwoShards,
-    /// They become two shards' between what came before and the act.
+    /// A split separates them between the setup and the operation.
     SplitMidway,
 }
 
-/// A line of the table: what is answered, and why.
+/// A row of the table: the expected status and its reason.
 #[derive(Debug)]
 struct Rule {
-    /// None is all.
+    /// The conditions to which the row applies. Empty means all.
     when: &'static [Condition],
     kinds: &'static [OperationKind],
     operations: &'static [Act],
     status: &'static str,
-    /// Where the shop and Anna are two shards' customers.
+    /// The expected status if the shop and Anna are on different shards.
     cross_shard: &'static str,
     reason: &'static str,
 }
 
 type Conditions = &'static [Condition];
 
-/// For all acts of some kinds.
+/// Creates a row for all operations of the given kinds.
 const fn kinds(when: Conditions, kinds: &'static [OperationKind], status: &'static str, reason: &'static str) -> Rule {
     Rule { when, kinds, operations: &[], status, cross_shard: status, reason }
 }
 
-/// For some acts alone: exceptions, which stand before the rule of their kind.
+/// Creates a row for specific operations. Such exceptions must precede the row for their kind.
 const fn only(when: Conditions, operations: &'static [Act], status: &'static str, reason: &'static str) -> Rule {
     Rule { when, kinds: &[], operations, status, cross_shard: status, reason }
 }
@@ -241,9 +246,9 @@ impl Rule {
     }
 }
 
-/// The table: the first line that fits holds, and what none fits is done.
+/// The table. The first matching row applies, and an operation that matches none succeeds.
 const RULES: &[Rule] = &[
-    // Money.
+    // Payments.
     only(
         &[AccountClosed],
         &[Act::RepayAhead],
@@ -291,7 +296,8 @@ const RULES: &[Rule] = &[
         "exceeds_customer_balance_max",
         "her accounts together hold no more than this",
     ),
-    // Parts of claims are what one pays with. Who holds them is judged where his account is.
+    // Parts of receivables are a means of payment. Their holder is checked on the shard of the holder's
+    // account.
     only(
         &[Dormant],
         &[Act::SellPart, Act::PassPart],
@@ -316,7 +322,7 @@ const RULES: &[Rule] = &[
         "a closed account takes only the void of what closed it",
     )
     .cross_shard("created"),
-    // What is taken back: neither limits nor rules, holds or states keep it back.
+    // Reversals are not blocked by limits, rules, holds or customer states.
     only(
         &[AccountClosed],
         &[Act::TakeBackPayment, Act::TakeBackPurchase],
@@ -409,9 +415,9 @@ const RULES: &[Rule] = &[
     only(&[], &[Act::ReopenPeriod], "period_is_not_closed", "no month is"),
 ];
 
-/// What is answered, and by which rule.
+/// Returns the expected status and the rule behind it.
 fn expected(operation: Act, condition: Condition, topology: Topology) -> (&'static str, &'static str) {
-    // The one thing that shards cannot do for each other: see docs/limits.md.
+    // The only operation that is not supported across shards: see docs/limits.md.
     if operation == Act::PostChain && topology != Topology::OneBook {
         return ("pending_transfer_not_found", "chains do not reach over shards");
     }
@@ -425,8 +431,9 @@ fn expected(operation: Act, condition: Condition, topology: Topology) -> (&'stat
     })
 }
 
-/// What an act changes where it is done: what she pays counts, to others against her limits and in any case under her account's rule;
-/// what is released or taken back was never spent. A rule that was set after a payment knows nothing of it.
+/// Returns the effects of a successful operation. Anna's payments always count towards her account's spending
+/// rule, and payments to others also count towards her limits. Released or reversed amounts no longer count
+/// as spent. A rule that was set after a payment does not include it.
 fn expected_changes(operation: Act, condition: Condition) -> Observation {
     const S: i128 = SUM.cast_signed();
     const RECEIVABLE_AMOUNT: i128 = 1_000;
@@ -442,7 +449,7 @@ fn expected_changes(operation: Act, condition: Condition) -> Observation {
         Act::Reserve => Observation { reserved: S, used: S, spent: (S, 1), ..none },
         Act::BuyPart => Observation { anna: -S, shop: S, used: S, spent: (S, 1), parts: S, ..none },
         Act::RepayAhead => Observation { anna: -S, used: S, spent: (S, 1), ..none },
-        // What she promises counts when she does so, and not when it is due.
+        // A commitment counts when it is made, not when it falls due.
         Act::ConfirmClaim => Observation { used: RECEIVABLE_AMOUNT, spent: (RECEIVABLE_AMOUNT, 1), ..none },
         Act::PaidByBank => Observation { anna: S, bank: -S, ..none },
         Act::PaidByShop => Observation { anna: S, shop: -S, ..none },
@@ -453,7 +460,7 @@ fn expected_changes(operation: Act, condition: Condition) -> Observation {
         Act::TakeBackPayment => Observation { anna: S, shop: -S, used: -S, spent: spent_reversal, ..none },
         Act::TakeBackPurchase => Observation { anna: S, shop: -S, used: -S, spent: spent_reversal, parts: -S, ..none },
         Act::TakeBackSale => Observation { anna: -S, bank: S, parts: S, ..none },
-        // What the bank lends and what is due uses up no limit.
+        // Disbursements and repayments that are due do not count towards limits.
         Act::Lend | Act::LendLate | Act::ChargeBack | Act::Refund | Act::TakeBackRepayment => {
             Observation { anna: S, ..none }
         }
@@ -503,7 +510,7 @@ fn run_table(topology: Topology, anna_moves: bool) {
             assert_eq!(cluster.execute(operation), status, "{cell}");
             let succeeded = status == "created";
             let after = if succeeded { before + expected_changes(operation, condition) } else { before };
-            // These change what is told of her, not what she has done.
+            // These operations change how her usage is reported, not her past payments.
             let resets = matches!(operation, Act::SetRule | Act::EndRule | Act::SetCustomer) && succeeded;
             if !resets {
                 assert_eq!(cluster.observe_in_yuan(condition), after, "{cell}");
@@ -511,7 +518,8 @@ fn run_table(topology: Topology, anna_moves: bool) {
             let after = if resets { cluster.observe_in_yuan(condition) } else { after };
 
             let retry_status = cluster.execute(operation);
-            // A limit states what is to be, however often; and to tell the story, other limits were agreed meanwhile.
+            // Setting a limit is declarative and always succeeds. In the dollar case, other limits were set
+            // in between to read her state.
             let is_repeatable = matches!(operation, Act::Lapse | Act::SetLimit)
                 || operation == Act::SetCustomer && condition == Condition::LimitsInDollars;
             assert!(retry_status != "created" || is_repeatable, "{cell}, again");

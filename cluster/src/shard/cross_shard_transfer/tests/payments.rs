@@ -1,8 +1,8 @@
-//! Payments that have one record on each side.
+//! Tests of cross-shard payments that have one record on each side.
 
 use super::*;
 
-/// The first answer, the verdict, and what the client hears in the end.
+/// Runs a payment through all its steps. Returns the client's final status and the target shard's decision.
 fn run_payment(environment: &mut Environment, transfer: Transfer) -> (Status, Bytes) {
     assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]), [(Status::Created, Disposition::InFlight)]);
     let open = environment.shard_books(1).cross_shard_transfers().get(transfer.id).copied().unwrap();
@@ -29,7 +29,7 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     assert_eq!(record_count(&environment, 1), before[0], "nothing has happened yet");
     let position = environment.shard_books(1).shard().book().position(anna).unwrap();
     assert_eq!(position.pendings.iter().map(|open| open.id).collect::<Vec<_>>(), [transfer.id]);
-    // What is on its way cannot be spent, and its id is nobody else's.
+    // Funds in flight cannot be spent, and their id cannot be reused.
     let too_much = plain(51, anna, customer(1, 1), 601);
     assert_eq!(environment.out(1, &[too_much])[0].0, Status::ExceedsCredits);
     let other = plain(50, customer(1, 1), customer(1, 2), 1);
@@ -48,7 +48,7 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (0, 400));
     assert_eq!(payee.credits_posted.get(), 1_400);
     assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]), [(Status::Exists, Disposition::Final)]);
-    // Its payee has moved meanwhile.
+    // The payee has moved in the meantime.
     assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 3)]), [(Status::Exists, Disposition::Final)]);
     let more = Transfer { amount: Amount::new(401), ..transfer };
     assert_eq!(environment.out(1, &[steps::mark_cross_shard(&more, 2)])[0].0, Status::ExistsWithDifferentAmount);
@@ -75,7 +75,7 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
         let (status, decisions) = run_payment(&mut environment, transfer);
         assert_eq!(status, first);
         assert_eq!(environment.out(1, &[steps::mark_cross_shard(&transfer, 2)]), [(on_retry, Disposition::Final)]);
-        // A step that comes late finds nothing to do, and the other shard says the same again.
+        // A late step has no effect, and the target shard repeats its decision.
         let late = environment.apply(1, kind::DECIDE, &decisions);
         assert_eq!(steps::results(&late).unwrap()[0].1, Disposition::Known);
         let sent = flagged(TransferFlags::TO_ELSEWHERE, transfer);
@@ -87,7 +87,8 @@ fn rejection_by_payee_shard_is_final_and_moves_nothing() {
     environment.check(&[]);
 }
 
-/// A payment at which the payee's shard fails each time is refused there for good; one that has come in is not.
+/// A payment that keeps failing on the payee's shard is rejected there permanently, unless it has already
+/// been credited.
 #[test]
 fn payment_is_aborted_unless_already_credited() {
     let mut environment = Environment::newest();
@@ -100,7 +101,7 @@ fn payment_is_aborted_unless_already_credited() {
     let decisions = steps::copy::<LegDecision>(&aborted).unwrap();
     assert_eq!(decisions[0].status(), Some(Status::IdAlreadyFailed));
     assert_eq!(decisions[1].as_bytes(), &credited[..], "what has come in stays");
-    // However often it is given up, and wherever the step comes late, it is the same.
+    // Aborting is idempotent, and a late step gets the same decision.
     let legs = steps::encode_step((1, 2), &sent);
     assert_eq!(environment.apply(2, kind::ABANDON, &legs), aborted);
     assert_eq!(environment.apply(2, kind::IN, &legs), aborted);
@@ -130,7 +131,7 @@ fn clients_cannot_set_cross_shard_flags() {
     environment.check(&[]);
 }
 
-/// Who asked is told with the record, which comes when another shard has decided.
+/// The initiator is stored with the record, which is only written once the other shard has decided.
 #[test]
 fn history_records_payment_initiator() {
     let mut environment = Environment::newest();

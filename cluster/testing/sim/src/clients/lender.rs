@@ -1,5 +1,6 @@
-//! Clients who lend: they put a product, lend to borrowers of every shard, take repayments, charge and take back, and
-//! close days in small chunks while everybody else goes on; each event under its own id until it has its answer.
+//! Lending clients. They register a product, lend to borrowers on every shard, post repayments, charges and
+//! reversals, and close days in small chunks while other clients keep running. Each event is retried under
+//! its own id until it gets a response.
 
 use super::{CNY, GatewayCalls, SimClient, lock};
 use crate::sim_cluster::first_day;
@@ -12,43 +13,43 @@ use fen_book::loan::status::LoanStatus;
 use fen_book::{Account, AccountFlags, AccountId, Amount, BusinessDate, Code, Outcome};
 use fen_terms::{Amortisation, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 
-/// What all lenders lend.
+/// The loan product that all lenders use.
 const PRODUCT: ProductId = 101;
-/// Borrowers of one lender.
+/// Number of borrowers per lender.
 const BORROWERS: u128 = 4;
 
-/// A loan event that was asked for.
+/// A submitted loan event and its outcome.
 #[derive(Clone, Debug)]
 pub struct SubmittedLoanEvent {
-    /// As it was sent.
+    /// The event as sent.
     pub order: LoanOrder,
-    /// Its answer.
+    /// The outcome, once received.
     pub outcome: Option<Outcome<LoanStatus>>,
 }
 
-/// The bank's day, as the end of a day has told it.
+/// A business date reported by an end-of-day response.
 #[derive(Clone, Copy, Debug)]
 pub struct DateReading {
-    /// When it was asked for.
+    /// The request time.
     pub requested_ms: u64,
-    /// When the answer came.
+    /// The response time.
     pub responded_ms: u64,
-    /// The day.
+    /// The reported business date.
     pub date: BusinessDate,
 }
 
-/// A loan that was paid out, as its lender knows it.
+/// A lender's view of a disbursed loan.
 struct SimLoan {
     id: LoanId,
     account: AccountId,
     events: Vec<u128>,
 }
 
-/// One lender.
+/// A lending client.
 pub struct Lender {
     pub(super) client: SimClient,
     loans: Vec<SimLoan>,
-    /// The bank's day, as it was heard last.
+    /// The latest business date observed.
     pub(super) business_date: BusinessDate,
 }
 
@@ -68,12 +69,12 @@ fn product() -> Product {
 }
 
 impl Lender {
-    /// A lender who has done nothing yet.
+    /// Creates a lender with no loans.
     pub fn new(client: SimClient) -> Self {
         Self { client, loans: Vec::new(), business_date: first_day() }
     }
 
-    /// So many things, one after another.
+    /// Performs the given number of operations sequentially.
     pub async fn run(mut self, operations: u64) {
         self.open_accounts().await;
         self.submit(LoanCommand::PutProduct(Box::new(product()))).await;
@@ -94,7 +95,8 @@ impl Lender {
         AccountId::new((1_000 * u128::from(self.client.number) + number) << 64 | 9)
     }
 
-    /// Half of the borrowers can be overdrawn, so that some pay their interest and others are late.
+    /// Creates the borrowers' accounts. Half of them can be overdrawn, so that some borrowers pay their
+    /// interest and others fall into arrears.
     async fn open_accounts(&mut self) {
         let account = |number| Account {
             id: self.borrower(number),
@@ -127,7 +129,7 @@ impl Lender {
         std::future::pending().await
     }
 
-    /// Closes all days through this one, a few loans at a time.
+    /// Closes all days up to and including `through`, a few loans at a time.
     pub(super) async fn close_days(&mut self, through: i32) {
         let loans_max = u32::try_from(self.client.rng.between(1, 3)).unwrap_or(1);
         loop {

@@ -1,5 +1,5 @@
-//! Two security officers who give and take roles while others pay. They note from when until when a payer was barred: what he
-//! asked and heard in between, he must not have been let do.
+//! Two security officers who grant and revoke roles while other clients pay. They record each period in which
+//! a payer had no access: a payment requested and completed within it must not have been allowed.
 
 use super::{CNY, GatewayCalls, SimClient, lock};
 use fen_access::access::{AccessCommand, Scope};
@@ -8,35 +8,35 @@ use fen_access::{Principal, Role};
 use fen_api::wire;
 use std::collections::BTreeMap;
 
-/// A ledger in which nobody pays.
+/// A ledger in which no payments are made.
 const USD: u32 = 840;
 
-/// A payer's role did not reach his payments.
+/// A period in which a payer's role did not cover their payments.
 #[derive(Clone, Copy, Debug)]
 pub struct BarredPeriod {
-    /// The client's number.
+    /// The payer's client number.
     pub payer: u64,
-    /// Since he had lost it everywhere, in virtual milliseconds.
+    /// The time at which the revocation had taken effect on all nodes, in virtual milliseconds.
     pub from_ms: u64,
-    /// Until somebody asked that he have it again.
+    /// The time at which restoring the role was requested.
     pub until_ms: u64,
 }
 
-/// Under which name a client pays.
+/// Returns the principal under which a client pays.
 pub fn payer_principal(payer: u64) -> Principal {
     format!("service/payer-{payer}").parse().expect("a name of letters and digits")
 }
 
-/// See the module.
+/// The security officers' client. See the module documentation.
 pub struct Officers {
     client: SimClient,
     payers: u64,
-    /// Since when who is barred.
+    /// The time at which each currently barred payer lost access.
     barred_since: BTreeMap<u64, u64>,
 }
 
 impl Officers {
-    /// They look after so many payers, whose grants are in force when this is done.
+    /// Creates the officers for `payers` payers, whose grants are enforced when this returns.
     pub async fn set_up(client: SimClient, payers: u64) -> Self {
         let mut officers = Self { client: client.reports_denials(), payers, barred_since: BTreeMap::new() };
         for officer in ["sun", "wu"] {
@@ -52,7 +52,7 @@ impl Officers {
         officers
     }
 
-    /// So many changes; at last everybody may pay.
+    /// Makes the given number of role changes, then restores every payer's access.
     pub async fn run(mut self, changes: u64) {
         for _change in 0..changes {
             tokio::time::sleep(self.client.rng.delay(100, 1_500)).await;
@@ -71,7 +71,7 @@ impl Officers {
         }
     }
 
-    /// Makes a change, and notes whom it bars.
+    /// Applies a role change and records the period in which it bars the payer.
     async fn change_and_record(&mut self, payer: u64, command: AccessCommand, may_pay: bool) {
         let trace = self.client.context.trace.clone();
         if may_pay && let Some(from_ms) = self.barred_since.remove(&payer) {
@@ -85,7 +85,7 @@ impl Officers {
         }
     }
 
-    /// One asks for it; once grants are in force, the other releases it.
+    /// Submits a change as one officer. Once grants are enforced, the other officer approves it.
     async fn change(&mut self, command: AccessCommand) {
         let Err(pending_message) = self.send_as("sun", &Request::Order(command)).await else { return };
         let id = pending_message.rsplit(' ').next().and_then(|id| id.parse::<u64>().ok());

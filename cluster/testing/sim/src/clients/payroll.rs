@@ -1,8 +1,8 @@
-//! Clients who send payment files: the shipped reading, checking and carrying out of files, cut off between any two of
-//! its questions and begun again, with its outcomes or without.
+//! Clients that send payment files. They use the production code that reads, validates and executes files,
+//! interrupt it between any two requests, and restart it with or without its outcomes file.
 //!
-//! Carrying out a file waits for its answers, so it has a thread of its own. Only one of the two ever runs, the thread
-//! or the simulated cluster: each side waits for the other, and so nothing but the seed decides what happens.
+//! File execution blocks on its requests, so it runs on its own thread. That thread and the simulated cluster
+//! never run at the same time: each waits for the other, so the seed alone determines the run.
 
 use super::{SubmittedTransfer, CNY, GatewayCalls, SimClient, lock};
 use crate::sim_cluster::first_day;
@@ -26,30 +26,30 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
 
-/// Transfers in one command, so that a small file is several.
+/// Transfers per command, chosen so that even a small file takes several commands.
 const TRANSFERS_PER_COMMAND: usize = 3;
-/// The longest that a command may live on whose file was cut off.
+/// Maximum time for which a command can stay in flight after its file was interrupted.
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// A file that came to its end.
+/// A completed payment file.
 #[derive(Clone, Debug)]
 pub struct CompletedFile {
-    /// Its items' transfers bear this.
+    /// The file key, which the transfers of its items carry.
     pub key: u128,
-    /// How many items it has.
+    /// The number of items.
     pub items: u64,
-    /// What it came to.
+    /// The final progress counters.
     pub progress: BatchProgress,
 }
 
-/// One of these clients.
+/// A client that sends payment files.
 pub struct Payroll {
     client: SimClient,
-    /// Commands whose file was cut off while they were on their way.
+    /// Commands that were still in flight when their file was interrupted.
     orphaned: Vec<JoinHandle<()>>,
 }
 
-/// What carrying out a file asks of the books, and at last what it came to.
+/// A request from the file execution thread to the ledger, or the thread's final result.
 enum PayrollRequest {
     Date,
     Registry(BatchOrder),
@@ -63,7 +63,7 @@ enum PayrollResponse {
     Transfers(ItemOutcomes),
 }
 
-/// The file's end of the line. When the other end is gone, it was cut off.
+/// The file execution thread's end of the channel. If the other end is dropped, execution was interrupted.
 struct PayrollChannel {
     requests: Sender<PayrollRequest>,
     responses: Receiver<PayrollResponse>,
@@ -100,7 +100,8 @@ impl PaymentLedger for PayrollChannel {
     }
     fn send(&self, _openings: Vec<Account>, work: ItemCommands) -> Result<PendingOutcomes<'_>, LedgerError> {
         let ItemCommands::Transfers(transfers) = work else { return unexpected() };
-        // One after the other, as a cluster's books are asked: this one when its answer is wanted.
+        // Commands are sent sequentially, as with a real cluster: this one is sent when its result is
+        // awaited.
         Ok(Box::new(move || {
             if let PayrollResponse::Transfers(responses) = self.call(PayrollRequest::Transfers(transfers))? {
                 Ok(responses)
@@ -123,12 +124,13 @@ impl PaymentLedger for PayrollChannel {
     }
 }
 
-/// Where a file's outcomes lie while it is carried out: on the machine's own disk, for they are no part of the simulated cluster.
+/// The outcomes file of a running payment file. It is stored on the host's disk, because it is not part of
+/// the simulated cluster.
 struct OutcomesFile(PathBuf);
 
 impl OutcomesFile {
     fn delete(&self) {
-        // Often there are none yet.
+        // The file often does not exist yet.
         drop(std::fs::remove_file(&self.0));
     }
 }
@@ -149,12 +151,12 @@ fn execute_file(channel_end: &PayrollChannel, text: &str, entry: &BatchEntry, ou
 }
 
 impl Payroll {
-    /// A client that has sent nothing yet.
+    /// Creates a client that has sent no files.
     pub fn new(client: SimClient) -> Self {
         Self { client, orphaned: Vec::new() }
     }
 
-    /// So many files, one after another; each is sent again once it is done.
+    /// Sends the given number of files sequentially. Each is resubmitted once after it completes.
     pub async fn run(mut self, files: u64) {
         for number in 0..files {
             let pause = self.client.rng.delay(0, 5_000);
@@ -162,7 +164,7 @@ impl Payroll {
             self.send(&format!("file {number} of {}", self.client.number)).await;
         }
         for orphaned in self.orphaned {
-            // It has answered nobody, whatever became of it.
+            // No caller is waiting for the result, so ignore it.
             drop(orphaned.await);
         }
     }
@@ -210,7 +212,7 @@ impl Payroll {
         lock(&self.client.context.history).files.push(done);
     }
 
-    /// Has the file entered and carried out, as often as it is cut off.
+    /// Registers and executes the file, restarting after each interruption until it completes.
     async fn run_to_completion(&mut self, file: &BatchFile, text: &str, outcomes: &OutcomesFile) -> BatchProgress {
         loop {
             let registered = self.registry(&BatchOrder::Enter(Box::new(file.clone()))).await;
@@ -234,7 +236,7 @@ impl Payroll {
         }
     }
 
-    /// Answers a file's questions until it is done; `None` where it is cut off before.
+    /// Serves the requests of a file execution until it completes. Returns `None` if it is interrupted first.
     async fn execute_file(
         &mut self,
         text: &str,
@@ -245,11 +247,11 @@ impl Payroll {
         let (response_sender, responses) = channel();
         let (text, outcomes, clock) = (text.to_owned(), outcomes.to_owned(), Handle::current());
         let thread = std::thread::spawn(move || {
-            // Its time is the simulated cluster's.
+            // The thread uses the simulated cluster's clock.
             let _runtime_guard = clock.enter();
             let channel_end = PayrollChannel { requests: request_sender, responses };
             let result = execute_file(&channel_end, &text, &entry, &outcomes);
-            // Nobody hears it where the line was cut.
+            // There is no receiver if execution was interrupted.
             drop(channel_end.requests.send(PayrollRequest::Finished(Box::new(result))));
         });
         let interrupt_after =
@@ -273,7 +275,7 @@ impl Payroll {
         };
         drop(response_sender);
         drop(requests);
-        // A panic there was heard.
+        // A panic in the thread has already been reported.
         drop(thread.join());
         result
     }
@@ -302,8 +304,8 @@ impl Payroll {
         batches::reply(reply).expect("the registry answers in words of this release")
     }
 
-    /// A command of the file. Its transfers are the simulated cluster's history as anybody else's are: sent again, they are those
-    /// of the first time.
+    /// Submits one command of the file. Its transfers go into the history like any other client's; a
+    /// resubmitted transfer reuses its original entry.
     async fn submit_transfers(&mut self, transfers: Vec<Transfer>) -> ItemOutcomes {
         let indices = self.record_transfers(&transfers);
         let message = packed(&transfers);
@@ -329,7 +331,7 @@ impl Payroll {
         responses.expect("a cluster answers in words of this release")
     }
 
-    /// Their places in the history.
+    /// Records the transfers in the history and returns their indices.
     fn record_transfers(&self, transfers: &[Transfer]) -> Vec<usize> {
         let requested_ms = self.client.context.trace.elapsed_ms();
         let mut history = lock(&self.client.context.history);
@@ -345,7 +347,7 @@ impl Payroll {
         transfers.iter().map(&mut index_of).collect()
     }
 
-    /// The file is cut off, but a last command of it may be on its way.
+    /// Simulates a last command that may still be in flight when the file is interrupted.
     fn orphan_command(&mut self, transfers: Vec<Transfer>) {
         let node = self.client.rng.index(lock(&self.client.context.endpoints).len());
         let endpoint = lock(&self.client.context.endpoints)[node].clone();
@@ -369,7 +371,7 @@ fn packed(transfers: &[Transfer]) -> wire::PackedBatch {
 }
 
 impl SimClient {
-    /// A customer of any shard.
+    /// Returns a random customer account on any shard.
     fn random_customer(&mut self) -> AccountId {
         let shard = self.rng.index(self.context.accounts_by_shard.len());
         self.random_account_on(shard)

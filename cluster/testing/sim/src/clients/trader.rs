@@ -1,7 +1,8 @@
-//! Clients who trade in claims: firms confirm what they owe, pass parts on and sell them, pay each other under rules, and due days
-//! come while everybody else goes on.
+//! Clients that trade receivables. Firms confirm their debts, assign and sell parts of receivables, and pay
+//! each other under spending rules, while due dates pass and other clients keep running.
 //!
-//! All of it is in a currency of its own, so that the naive model of payments need not know it; `oracle/claims.rs` judges it.
+//! Trading uses a separate currency, so that the naive payment model can ignore it. `oracle/claims.rs` checks
+//! it.
 
 use super::lender::Lender;
 use super::{GatewayCalls, SimClient, lock, status_of};
@@ -18,57 +19,57 @@ use fen_book::{
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-/// The currency of all that is traded.
+/// The currency of all trading.
 pub const EUR: LedgerCode = LedgerCode::new(978);
-/// Firms of one trader, beside the bank's desk, which buys whatever it is offered.
+/// Number of firms per trader, not counting the bank's factoring desk, which buys every receivable offered.
 const FIRMS: u64 = 6;
-/// Every claim is due within so many days.
+/// Maximum number of days until a receivable is due.
 const DUE_WITHIN_DAYS: u64 = 25;
 
-/// A payment of a firm.
+/// A payment made by a firm.
 #[derive(Clone, Debug)]
 pub struct FirmPayment {
-    /// As it was sent.
+    /// The transfer as sent.
     pub transfer: Transfer,
-    /// Its answer.
+    /// The status, once received.
     pub status: Option<CreateTransferStatus>,
 }
 
-/// An order about a claim.
+/// A submitted receivable command.
 #[derive(Clone, Debug)]
 pub struct SubmittedReceivableCommand {
-    /// As it was sent.
+    /// The command as sent.
     pub order: ReceivableOrder,
-    /// Its answer.
+    /// The status, once received.
     pub status: Option<AgreementStatus>,
 }
 
-/// All that traders know.
+/// Everything that the traders have observed.
 #[derive(Default, Debug)]
 pub struct TradeHistory {
-    /// Firms and desks.
+    /// The accounts of firms and factoring desks.
     pub accounts: Vec<AccountId>,
-    /// Payments, in the order of asking.
+    /// All payments, in request order.
     pub payments: Vec<FirmPayment>,
-    /// Orders about claims, in the order of asking.
+    /// All receivable commands, in request order.
     pub claims: Vec<SubmittedReceivableCommand>,
 }
 
-/// One trader.
+/// A trading client.
 pub struct Trader {
     lender: Lender,
     debtors: BTreeMap<u128, AccountId>,
-    /// Who holds how much of which claim, as far as answers say.
+    /// Each holder's share of each receivable, according to the responses received.
     holdings: BTreeMap<(u128, AccountId), u64>,
 }
 
 impl Trader {
-    /// A trader who has done nothing yet.
+    /// Creates a trader with no receivables.
     pub fn new(client: SimClient) -> Self {
         Self { lender: Lender::new(client), debtors: BTreeMap::new(), holdings: BTreeMap::new() }
     }
 
-    /// So many things, one after another.
+    /// Performs the given number of operations sequentially.
     pub async fn run(mut self, operations: u64) {
         self.open_accounts().await;
         self.lender.close_days(first_day().get() - 1).await;
@@ -93,7 +94,8 @@ impl Trader {
         }
     }
 
-    /// After everybody else: all claims come to their due day, and what a node that failed has left is taken up.
+    /// Runs after all other clients: advances past every due date and resumes any work that a failed node
+    /// left unfinished.
     pub async fn finish(client: SimClient) {
         let mut lender = Lender::new(client);
         lender.close_days(first_day().get() - 1).await;
@@ -101,7 +103,7 @@ impl Trader {
         lender.close_days(lender.business_date.get()).await;
     }
 
-    /// The desk is number 0.
+    /// Returns a firm's account. Number 0 is the factoring desk.
     fn account(&self, number: u64) -> AccountId {
         AccountId::new(u128::from(1_000 * self.lender.client.number + number) << 64 | 0b1011)
     }
@@ -158,7 +160,8 @@ impl Trader {
         lock(&client.context.history).trade.payments[index].status = status;
     }
 
-    /// A firm may pay a few others only, so much and so often; or anybody again.
+    /// Sets a random spending rule that limits a firm's payees, amounts and number of payments, or removes
+    /// the rule.
     async fn change_rule(&mut self, random_firm: AccountId) {
         let payees = (0..self.lender.client.rng.below(4)).map(|_| self.random_firm()).collect();
         let rng = &mut self.lender.client.rng;
@@ -200,7 +203,7 @@ impl Trader {
         statuses.unwrap_or_default()
     }
 
-    /// Sends orders about claims, and notes who holds what by their answers.
+    /// Sends receivable commands and updates the holdings from the results.
     async fn submit_receivable_commands(&mut self, commands: Vec<(AccountId, ReceivableOrder)>) {
         let first = {
             let mut history = lock(&self.lender.client.context.history);
@@ -251,7 +254,8 @@ impl Trader {
         self.submit_receivable_commands(vec![(debtor, submit_receivable_commands)]).await;
     }
 
-    /// One or two parts are passed on or sold: mostly what somebody has, now and then more, or another one's.
+    /// Assigns or sells one or two parts of receivables. Most are valid; some exceed the holding or name the
+    /// wrong holder.
     async fn assign_or_sell(&mut self) {
         let mut commands = Vec::new();
         for _command in 0..self.lender.client.rng.between(1, 2) {

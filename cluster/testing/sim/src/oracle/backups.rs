@@ -1,5 +1,5 @@
-//! A backup, taken while everything goes wrong, restores to right books: what was on its way between shards is brought to
-//! its end in them, and then money is nowhere lost and nowhere twice.
+//! Checks that a backup taken under fault injection restores to a correct ledger: once its in-flight
+//! cross-shard transfers are completed, no money is lost or duplicated.
 
 use crate::sim_cluster::ClientEndpoint;
 use crate::trace::Trace;
@@ -17,10 +17,10 @@ use std::collections::BTreeMap;
 use tonic::Request;
 use zerocopy::IntoBytes;
 
-/// Steps for each shard until all that was open is settled, at most.
+/// Maximum number of steps per shard to settle all open cross-shard transfers.
 const STEPS_MAX: usize = 100_000;
 
-/// Takes a snapshot at one node, and judges it; in words, why there is none.
+/// Takes a snapshot on one node and checks it. Returns the reason if no snapshot could be taken.
 pub async fn take_and_check(endpoint: &ClientEndpoint, trace: &Trace) -> Result<(), String> {
     let gateway = &endpoint.gateway;
     let snapshot = Cluster::begin_backup(gateway, Request::new(wire::BackupRequest {})).await;
@@ -34,9 +34,10 @@ pub async fn take_and_check(endpoint: &ClientEndpoint, trace: &Trace) -> Result<
     Ok(())
 }
 
-/// Brings what is on its way in these books, which are of one moment, to its end, and adds them up.
+/// Completes the in-flight transfers in these ledgers, which are all from one point in time, and checks their
+/// totals.
 pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &Trace) {
-    // Customers who have moved are found by the directory, which is not asked here.
+    // Locating customers who have moved requires the cluster directory, which is not consulted here.
     if shards.iter().any(|books| books.slot_ownership().is_some()) {
         return;
     }
@@ -69,7 +70,7 @@ pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &Trace) {
     }
 }
 
-/// Takes the next step of a crossing in the books of both shards, as their leaders would.
+/// Applies the next step of a cross-shard transfer to both shards' ledgers, as their leaders would.
 fn take_step(shards: &mut [ShardLedger], source: usize, transfer: &CrossShardTransfer) -> Result<(), String> {
     let target = usize::try_from(transfer.target).unwrap_or(0).wrapping_sub(1);
     let pair = (u32::try_from(source).unwrap_or(0) + 1, transfer.target);
@@ -97,6 +98,6 @@ fn apply(books: &mut ShardLedger, command_kind: u16, body: &[u8]) -> Result<Byte
     let mut aligned = vec![0_u128; body.len().div_ceil(size_of::<u128>())];
     let aligned_body = &mut aligned.as_mut_bytes()[..body.len()];
     aligned_body.copy_from_slice(body);
-    // No time passes: what is reserved stays so.
+    // Time does not advance, so reservations do not expire.
     books.apply(0, command_kind, aligned_body).map_err(|fault| fault.to_string())
 }

@@ -1,7 +1,9 @@
-//! Nobody ever does what the grants at that place of the shard's log forbid, and nobody is kept from what they allow.
+//! Checks that no command is accepted if the grants at its position in the shard's log forbid it, and that
+//! none is rejected if they allow it.
 //!
-//! The log's own words are read here once more, without the shipped code that judges by them. And a payer who had lost his
-//! role everywhere, and then asked and was answered before it was given back, was not let do it.
+//! The log is parsed here independently of the production authorisation code. The oracle also checks that a
+//! payer whose role was revoked on all shards was denied every request that was sent and completed before the
+//! role was restored.
 
 use crate::clients::{CNY, History, status_of};
 use crate::trace::Trace;
@@ -11,23 +13,23 @@ use fen_cluster::shard::cross_shard_transfer::steps;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
-/// The roles that pay.
+/// The roles that may make payments.
 const PAYMENT_ROLES: [&str; 2] = ["teller", "releaser"];
 
-/// Who may pay in one shard's log, as far as it has been read.
+/// Tracks which principals may make payments, from the part of one shard's log read so far.
 #[derive(Default)]
 pub struct GrantReader {
     is_closed: bool,
     may_pay: BTreeMap<String, bool>,
     caller: String,
-    /// What was let through, or refused, and should not have been.
+    /// Commands that were wrongly allowed or wrongly rejected.
     pub violations: Vec<String>,
-    /// How often somebody was refused.
+    /// The number of rejected commands.
     pub rejected: u64,
 }
 
 impl GrantReader {
-    /// Reads the next command, with what the books answered.
+    /// Reads the next command and the ledger's response to it.
     pub fn read(&mut self, command_kind: u16, body: &[u8], response: &[u8]) {
         match command_kind {
             steps::kind::CALLER => {
@@ -64,7 +66,7 @@ impl GrantReader {
     }
 }
 
-/// What payers heard while they were barred.
+/// Checks the responses that payers received while their role was revoked.
 pub fn check_revoked_payers(trace: &Trace, history: &History) {
     for revocation in &history.barred {
         let payer_requests =

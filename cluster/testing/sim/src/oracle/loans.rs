@@ -1,7 +1,7 @@
-//! Loans, days and payment files: each event that was acknowledged is in one shard's log and was done there once, days
-//! end in order, and a file came to exactly what its items came to.
+//! Oracle for loans, end of day and payment files: each acknowledged event is in one shard's log and was
+//! applied exactly once, days close in order, and each file's totals match its items exactly.
 //!
-//! That loans agree with the control accounts, and each with its own events, is in the audit of every replica.
+//! The audit of every replica checks that loans agree with the control accounts and with their own events.
 
 use crate::clients::History;
 use crate::oracle::shadow_book::{AppliedCommand, ReplayedLog};
@@ -16,10 +16,10 @@ use fen_book::{BusinessDate, Outcome};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the shards' books said to each event, however often it was asked.
+/// The outcomes that the shards' ledgers returned for each event, including retries.
 type Outcomes = BTreeMap<EventId, Vec<Outcome<LoanStatus>>>;
 
-/// Holds what the clients heard against what the second books of all shards said.
+/// Compares the clients' responses with the outcomes from the shadow books of all shards.
 pub fn check_loans(trace: &Trace, history: &History, shards: &BTreeMap<u32, ReplayedLog>) {
     let mut outcomes = Outcomes::new();
     for (shard, replay) in shards {
@@ -52,7 +52,7 @@ pub fn check_loans(trace: &Trace, history: &History, shards: &BTreeMap<u32, Repl
     check_dates(trace, history);
 }
 
-/// What one shard's book said.
+/// Collects the outcomes that one shard's ledger returned.
 fn decoded(trace: &Trace, shard: u32, applied: &[AppliedCommand], outcomes: &mut Outcomes) {
     let mut date = BusinessDate::default();
     for applied in applied.iter().filter(|applied| applied.kind == kind::LOANS) {
@@ -81,7 +81,7 @@ fn decoded(trace: &Trace, shard: u32, applied: &[AppliedCommand], outcomes: &mut
     }
 }
 
-/// The bank's day never goes back, on whichever node it is asked.
+/// Checks that the business date never goes backwards, whichever node is queried.
 fn check_dates(trace: &Trace, history: &History) {
     for (index, later) in history.dates.iter().enumerate() {
         let earlier = history.dates[..index].iter();
@@ -91,7 +91,7 @@ fn check_dates(trace: &Trace, history: &History) {
     }
 }
 
-/// Each file's sums against what became of its transfers.
+/// Checks each file's totals against the outcomes of its transfers.
 pub fn check_files(trace: &Trace, history: &History, trail: &Trail) {
     for file in &history.files {
         let requests = history.transfers.iter().zip(&trail.posted);

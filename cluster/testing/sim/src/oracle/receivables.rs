@@ -1,8 +1,9 @@
-//! Claims and rules: nobody holds a part twice, parts add up to what was confirmed, money and claim never part, and no payment has
-//! passed a rule that forbids it.
+//! Oracle for receivables and spending rules: no part of a receivable is held twice, the parts add up to the
+//! confirmed amount, money and receivable always move together, and no payment violates a spending rule.
 //!
-//! Each claim's own history is followed once more, by hand, and everyone's money is added up from what was paid. Rules are held
-//! against the payments of the shards' logs, without the shipped code that judges by them.
+//! Each receivable's history is replayed independently, and every account's balance is recomputed from the
+//! payments. Spending rules are checked against the payments in the shards' logs without using the production
+//! code that enforces them.
 
 use crate::clients::History;
 use crate::clients::trader::{SubmittedReceivableCommand, TradeHistory};
@@ -26,21 +27,23 @@ use prost::Message;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Debits and credits posted.
+/// Posted debits and credits by account.
 type PostedSums = BTreeMap<AccountId, (u128, u128)>;
 
-/// What the books of all shards have.
+/// The receivables and balances of all shards.
 #[derive(Default)]
 struct ReceivableState {
     claims: BTreeMap<u128, ReceivableView>,
     balances: PostedSums,
-    /// Accounts of the bank's own, which earn the discount of what they buy: it is posted from there to income.
+    /// The bank's own accounts. They earn the discount on receivables that they buy, which is posted from
+    /// them to income.
     bank_accounts: BTreeSet<AccountId>,
 }
 
 impl ReceivableState {
-    /// What an account of the bank can have earned by the claims that went through it, at least and at most. On several shards a
-    /// part earns nothing where its debtor is elsewhere, and a shard's split can bring that about between any two of its handovers.
+    /// Returns the minimum and maximum that a bank account can have earned from the receivables that passed
+    /// through it. With several shards, a part earns nothing if its debtor is on another shard, and a shard
+    /// split can cause that between any two of its assignments.
     fn gain_of(&self, account: AccountId, sim_cluster: &SimCluster) -> (i128, i128) {
         if !self.bank_accounts.contains(&account) {
             return (0, 0);
@@ -54,7 +57,8 @@ impl ReceivableState {
     }
 }
 
-/// What was got for parts of a claim beyond what was paid for them. Parts that are still held have earned some of their discount.
+/// Returns the range of proceeds from parts of a receivable in excess of their cost. Parts that are still
+/// held have earned some of their discount.
 fn gain_of(claim: &ReceivableView, holder: AccountId) -> (i128, i128) {
     let signed = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     let held = claim.holdings.iter().filter(|holding| holding.account_id == holder);
@@ -74,7 +78,8 @@ fn gain_of(claim: &ReceivableView, holder: AccountId) -> (i128, i128) {
     (if held > 0 { gain - discounts } else { gain }, gain)
 }
 
-/// All that single handovers of a claim can have lost, and all that they can have gained.
+/// Returns the total possible losses and the total possible gains over the individual assignments of a
+/// receivable.
 fn losses_and_gains_of(claim: &ReceivableView, holder: AccountId) -> (i128, i128) {
     let signed = |amount: fen_book::Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     let priced =
@@ -86,7 +91,7 @@ fn losses_and_gains_of(claim: &ReceivableView, holder: AccountId) -> (i128, i128
     })
 }
 
-/// Holds what was traded against the books, as one member of each shard has them.
+/// Checks the recorded trades against the ledger, as read from one replica of each shard.
 pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
     let (trace, trade) = (&sim_cluster.trace, &history.trade);
     if trade.accounts.is_empty() {
@@ -111,7 +116,7 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
         let (paid, actual) = (balances.get(account), state.balances.get(account));
         let (expected_sum, actual_sum) = (paid.copied().unwrap_or_default(), actual.copied().unwrap_or_default());
         let excess = |actual_sum: u128, expected_sum: u128| i128::try_from(actual_sum.checked_sub(expected_sum)?).ok();
-        // Income goes from the account that bought, and a loss to it.
+        // Income is debited from the buying account, and a loss is credited to it.
         let (min_gain, max_gain) = state.gain_of(*account, sim_cluster);
         let earned = excess(actual_sum.0, expected_sum.0).zip(excess(actual_sum.1, expected_sum.1)).map(|(gain, loss)| gain - loss);
         if earned.is_none_or(|earned| earned < min_gain || earned > max_gain) {
@@ -188,7 +193,7 @@ async fn read_state(sim_cluster: &SimCluster, trade: &TradeHistory) -> Receivabl
     state
 }
 
-/// Follows a claim from hand to hand, and what was paid for it; in words, what cannot be.
+/// Replays a receivable's assignments and their payments. Returns a description of any inconsistency.
 fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &Trace) -> Result<(), String> {
     let mut held: BTreeMap<AccountId, u128> = BTreeMap::new();
     let mut paid = 0;
@@ -245,7 +250,7 @@ fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &
     Ok(())
 }
 
-/// What was acknowledged is there, and what was refused is not.
+/// Checks that an acknowledged command was applied and a rejected one was not.
 fn check_response(request: &SubmittedReceivableCommand, state: &ReceivableState) -> Result<(), &'static str> {
     let response = request.status.ok_or("an order was never answered")?;
     let is_successful =
@@ -266,23 +271,23 @@ fn check_response(request: &SubmittedReceivableCommand, state: &ReceivableState)
     }
 }
 
-/// What a firm has spent under its rule.
+/// The amount that a company has spent under its spending rule.
 struct Spent {
     rule: SpendingRule,
     sum: u128,
     payments: u32,
 }
 
-/// The rules of one shard's log, as far as it has been read.
+/// The spending rules in the part of one shard's log read so far.
 struct RuleReader<'a> {
     shard: u32,
     directory: &'a Directory,
     rules: BTreeMap<AccountId, Spent>,
-    /// Payments to other shards, which may come back.
+    /// Cross-shard payments that may still be rejected.
     in_flight: BTreeMap<TransferId, Transfer>,
 }
 
-/// Holds every payment of a shard's log against the rule that its payer had then.
+/// Checks every payment in a shard's log against the payer's spending rule at that time.
 pub fn check_rules(trace: &Trace, directory: &Directory, shard: u32, commands: &[AppliedCommand]) {
     let mut reader = RuleReader { shard, directory, rules: BTreeMap::new(), in_flight: BTreeMap::new() };
     for command in commands {
@@ -315,7 +320,7 @@ impl RuleReader<'_> {
                     if steps::unmark_cross_shard(transfer).is_some() {
                         self.in_flight.insert(transfer.id, *transfer);
                     }
-                    // What is due of a claim is owed.
+                    // Payment of a receivable that is due is an obligation, so the rule does not apply.
                     if !steps::is_due(transfer) {
                         self.spend(transfer)?;
                     }
@@ -355,7 +360,7 @@ impl RuleReader<'_> {
                 && let ReceivableAction::Sell { passing, price } = order.act
             {
                 let is_local = |account| shard_of_account(self.directory, account) == Some(self.shard);
-                // Over shards the payment is in a log of its own.
+                // Across shards, the payment appears as a separate log entry.
                 if is_local(passing.from) && is_local(passing.to) {
                     self.spend(&Transfer {
                         debit_account_id: passing.to,

@@ -1,8 +1,9 @@
-//! A second judge of what was read, which knows nothing of stamps, shards and steps.
+//! A second, independent check of reads that has no knowledge of timestamps, shards or steps.
 //!
-//! Each account is a register of two sums. For small histories a published checker (`todc-utils`: the search of Wing and
-//! Gong with Lowe's memory) looks for any order of the account's payments and readings that agrees with when each was
-//! asked and answered. Large ones are left to the exact judge: a search may take exponential time.
+//! Each account is modelled as a register of two sums. For small histories, a published checker
+//! (`todc-utils`: the Wing and Gong search with Lowe's memoization) searches for an order of the account's
+//! payments and reads that is consistent with their request and response times. Large histories are left to
+//! the exact oracle, because the search can take exponential time.
 
 use crate::clients::{History, status_of};
 use crate::trace::Trace;
@@ -12,13 +13,13 @@ use todc_utils::linearizability::WGLChecker;
 use todc_utils::linearizability::history::{Action, History as Acts};
 use todc_utils::specifications::Specification;
 
-/// The most payments and readings of one account that are searched.
+/// Maximum number of payments and reads in an account's history for it to be searched.
 const OPERATIONS_MAX: usize = 24;
 
-/// Debits and credits posted.
+/// Posted debits and credits.
 type RegisterSums = (u128, u128);
 
-/// What was done with a register.
+/// An operation on a register.
 #[derive(Clone, Copy, Debug)]
 enum RegisterOperation {
     Add(RegisterSums),
@@ -43,10 +44,10 @@ impl Specification for Register {
     }
 }
 
-/// An act, and when it was asked and answered.
+/// An operation with its request and response times.
 type TimedOperation = (RegisterOperation, u64, u64);
 
-/// What was done with each account that was read.
+/// Returns the operations on each account that was read.
 fn registers(history: &History) -> BTreeMap<AccountId, Vec<TimedOperation>> {
     let mut registers: BTreeMap<AccountId, Vec<TimedOperation>> = BTreeMap::new();
     for read in &history.readings {
@@ -58,7 +59,7 @@ fn registers(history: &History) -> BTreeMap<AccountId, Vec<TimedOperation>> {
         let moves_money =
             !transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER));
         let Some((responded_ms, result)) = request.response.filter(|_| moves_money) else { continue };
-        // A chain that an earlier attempt posted says so at one member, and leaves the others aside.
+        // A chain posted by an earlier attempt reports that on one member only, and the others are skipped.
         let mut chain = history.transfers[request.chain.clone()].iter().filter_map(|member| member.response);
         let was_posted = chain.any(|(_, member_result)| status_of(member_result) == Some(Status::Exists));
         if status_of(result) != Some(Status::Created) && !was_posted {
@@ -76,13 +77,13 @@ fn registers(history: &History) -> BTreeMap<AccountId, Vec<TimedOperation>> {
     registers
 }
 
-/// Searches every small history for an order.
+/// Searches every small history for a valid linearization.
 pub fn check_registers(trace: &Trace, history: &History) {
     for (account, operations) in registers(history) {
         if operations.len() > OPERATIONS_MAX {
             continue;
         }
-        // Within one millisecond nobody knows which was first: questions count as early, answers as late.
+        // Order within a millisecond is unknown, so requests sort first and responses last.
         let calls =
             operations.iter().zip(0..).map(|((operation, requested_ms, _), process)| (*requested_ms, 0, process, Action::Call(*operation)));
         let responses =
@@ -93,7 +94,7 @@ pub fn check_registers(trace: &Trace, history: &History) {
         if WGLChecker::<Register>::is_linearizable(Acts::from_actions(actions)) {
             trace.cover("a small history was found in order");
         } else {
-            // With when each was asked and answered, so that the story says what cannot be.
+            // Include the request and response times, so that the trace shows the violation.
             trace.fail(&format!("no order of what was done with account {account:?} explains it: {operations:?}"));
         }
     }

@@ -1,4 +1,5 @@
-//! The clients' answers against the naive model, and what they read against the order in which all was done.
+//! Checks the clients' responses against the reference model, and their reads against the order in which
+//! events were applied.
 
 use crate::clients::{BANK, BalanceReading, CNY, History};
 use crate::oracle::shard_of_account;
@@ -13,13 +14,13 @@ use fen_book::{
 use fen_model::Model;
 use std::collections::BTreeMap;
 
-/// The clearing accounts of a simulated cluster in a currency, every pair's.
+/// Returns the clearing accounts of every shard pair in a simulated cluster, for one currency.
 pub fn clearing_accounts(shards: u32, ledger: LedgerCode) -> Vec<AccountId> {
     let pairs = (1..=shards).flat_map(|source| (1..=shards).map(move |target| (source, target)));
     pairs.filter_map(|(source, target)| clearing_account(source, target, ledger)).collect()
 }
 
-/// Everything that needs no look into a node: each shard's model after all that was done.
+/// Runs all checks that need no node inspection, and returns each shard's final model state.
 pub fn check_responses(
     sim_cluster: &SimCluster,
     trail: &Trail,
@@ -39,7 +40,7 @@ pub fn check_responses(
     models
 }
 
-/// Nothing is stamped before what was answered before it was asked for.
+/// Checks real-time order: no event has an earlier timestamp than one that completed before it was requested.
 fn check_real_time_order(trace: &Trace, events: &[TrailEvent]) {
     let mut latest_request_ms = 0;
     for event in events {
@@ -54,7 +55,7 @@ fn check_real_time_order(trace: &Trace, events: &[TrailEvent]) {
     }
 }
 
-/// Books with all accounts, and the stamp of the last.
+/// Returns a model with all accounts opened, and the timestamp of the last one.
 fn initial_model(shards: u32, accounts: &[AccountId]) -> (Model, Timestamp) {
     let customers = accounts.iter().filter(|id| **id != BANK).copied();
     let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
@@ -70,7 +71,7 @@ fn initial_model(shards: u32, accounts: &[AccountId]) -> (Model, Timestamp) {
     (model, timestamp)
 }
 
-/// What an account held after an event that touched it, and when that was asked for and answered.
+/// An account's balances after an event that affected it, with the event's request and response times.
 struct AccountState {
     posted: (u128, u128),
     requested_ms: u64,
@@ -84,8 +85,8 @@ fn posted(model: &Model, account: AccountId) -> (u128, u128) {
     (balances.debits_posted.get(), balances.credits_posted.get())
 }
 
-/// Whether a payer's money did not suffice only because some of it was on its way to other shards: what is, is reserved, and history does
-/// not tell from when on.
+/// Returns whether a payer had insufficient funds only because some were in flight to other shards. Such
+/// funds are reserved, and the history does not record when the reservation began.
 fn is_blocked_by_in_flight_funds(model: &Model, event: &TrailEvent, sent: &[SentPayment]) -> bool {
     let rejected = event.expected.iter().position(|status| *status == CreateTransferStatus::ExceedsCredits);
     let (Some(rejected), Some((requested_ms, responded_ms))) = (rejected, event.window) else { return false };
@@ -120,7 +121,7 @@ fn check_shard(
             trace.cover("money on its way to another shard could not be spent");
             continue;
         }
-        // A refusal's mark has no stamp where it is the shard's first record.
+        // A rejection marker has no timestamp if it is the shard's first record.
         let timestamp = event.timestamp.max(opened);
         let Reply::Transfers(outcomes) = model.apply(&Command::CreateTransfers(&event.transfers), timestamp)
         else {
@@ -138,7 +139,7 @@ fn check_shard(
         }
         let (requested_ms, responded_ms) = event.window.unwrap_or((0, u64::MAX));
         for transfer in &event.transfers {
-            // Who ends a reservation of a transfer between shards need not name its accounts.
+            // A transfer that resolves a cross-shard reservation need not specify its accounts.
             let posts_pending = transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
             let reserved = if posts_pending { model.lookup_transfers(&[transfer.pending_id])[0] } else { None };
             let effective = reserved.as_ref().unwrap_or(transfer);
@@ -154,8 +155,8 @@ fn check_shard(
     states
 }
 
-/// What each reading saw must be what the books held between its question and its answer, and never older than what
-/// an earlier reading saw.
+/// Checks that each read returned a state that the ledger held between its request and its response, and
+/// never an older state than an earlier read returned.
 fn check_reads(sim_cluster: &SimCluster, states: &States, history: &History, shard: u32) {
     let trace = &sim_cluster.trace;
     let Some(running) = sim_cluster.hosts.iter().find_map(|running| running.running.as_ref()) else { return };
@@ -169,7 +170,7 @@ fn check_reads(sim_cluster: &SimCluster, states: &States, history: &History, sha
     for (account, mut reads) in reads {
         reads.sort_by_key(|read| read.requested_ms);
         let changes = states.get(&account).map_or(&[][..], Vec::as_slice);
-        // Zero is what was before anything happened.
+        // Zero is the initial state.
         let state_index = |posted: (u128, u128)| match changes.iter().position(|state| state.posted == posted) {
             None if posted == (0, 0) => Some(0),
             running => running.map(|running| running + 1),

@@ -1,8 +1,8 @@
-//! A second book of each shard, which applies the shard's log once more, from nothing, on a disk that nothing befalls.
+//! A shadow book for each shard, which replays the shard's log from an empty state on a fault-free disk.
 //!
-//! **Invariant.** The second book stands as every replica stood that somebody looked into, at the same place; so checkpoints, snapshots,
-//! restarts and repairs have changed nothing. That of a shard that was split off begins with its parent's, at the command behind which
-//! its copy was made.
+//! **Invariant.** The shadow book matches every inspected replica at the same log position, which shows that
+//! checkpoints, snapshots, restarts and repairs changed nothing. The shadow book of a shard created by a
+//! split starts from its parent's, at the command after which the copy was made.
 
 use super::Digests;
 use super::grants::GrantReader;
@@ -25,27 +25,27 @@ use std::path::PathBuf;
 use std::sync::{Arc, PoisonError};
 use zerocopy::IntoBytes;
 
-/// A command as a shard's log has it, and what the second book answered.
+/// A command from a shard's log, with the shadow book's response.
 #[derive(Clone, Debug)]
 pub struct AppliedCommand {
-    /// Its kind's number.
+    /// The command kind number.
     pub kind: u16,
-    /// Its records.
+    /// The command's records.
     pub body: Bytes,
-    /// The answer, as it goes to a client.
+    /// The response, as encoded for a client.
     pub response: Bytes,
 }
 
-/// What a shard's log came to.
+/// The result of replaying a shard's log.
 pub struct ReplayedLog {
-    /// Its commands.
+    /// The commands in the log.
     pub commands: Vec<AppliedCommand>,
-    /// The business date at its end.
+    /// The business date at the end of the log.
     pub date: Option<BusinessDate>,
 }
 
 impl LogRecorder {
-    /// Applies a shard's log to the second book, and says what that answered.
+    /// Replays a shard's log on the shadow book and returns its responses.
     pub fn replay(&self, shard: u32, digests: &Digests) -> ReplayedLog {
         let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut book, mut commands, mut compared) = (self.initial_state(&logs, shard), Vec::new(), 0);
@@ -82,7 +82,8 @@ impl LogRecorder {
         ReplayedLog { commands, date: book.shard().book().loans().business_date() }
     }
 
-    /// The books of all shards at some moment of the run, by their logs alone: as `fen cluster restore --until` brings them there.
+    /// Rebuilds the ledgers of all shards at a random point in the run from their logs alone, as
+    /// `fen cluster restore --until` does.
     pub fn restore_at_random_time(&self, rng: &mut Rng) -> Vec<ShardLedger> {
         let logs = self.logs.lock().unwrap_or_else(PoisonError::into_inner);
         let entries = || logs.values().flat_map(|log| log.values());
@@ -108,13 +109,13 @@ impl LogRecorder {
         (1..=last).map(restore_shard).collect()
     }
 
-    /// What a shard's log was first applied to: nothing, or what its parent was.
+    /// Returns the state to which a shard's log was first applied: empty, or a copy of its parent.
     fn initial_state(&self, logs: &BTreeMap<u32, ShardLog>, shard: u32) -> ShardLedger {
         let copied = self.copies.lock().unwrap_or_else(PoisonError::into_inner).get(&shard).copied();
         let Some((parent, applied)) = copied else { return empty(shard) };
         let (mut book, mut has_released) = (self.initial_state(logs, parent), false);
         for (_, entry_batch) in logs.get(&parent).into_iter().flatten().map(|(_, entry)| entry) {
-            // Not every command counts: the one by which customers are let go may not.
+            // Not every command is counted: the one that releases customers to the new shard may not be.
             if has_released && book.shard().applied().get() >= applied {
                 break;
             }
@@ -131,7 +132,7 @@ impl LogRecorder {
     }
 }
 
-/// Applies an entry batch and notes what was answered.
+/// Applies an entry batch and records the responses.
 fn apply(
     book: &mut ShardLedger,
     entry_batch: &EntryBatch,
@@ -145,7 +146,7 @@ fn apply(
         body.copy_from_slice(&command.body);
         let response = book.apply(entry_batch.timestamp, command.kind, body)?;
         grants.read(command.kind, &command.body, &response);
-        // What came to the wrong shard was sent to another one, and what is not granted was refused.
+        // Skip commands that reached the wrong shard and were redirected, and those rejected as unauthorised.
         if response != WRONG_SHARD && parse_rejection(&response).is_none() {
             commands.push(AppliedCommand { kind: command.kind, body: command.body, response });
         }
@@ -153,7 +154,7 @@ fn apply(
     Ok(())
 }
 
-/// Books in which nothing has happened.
+/// Creates an empty ledger.
 fn empty(shard: u32) -> ShardLedger {
     let shard_dir = ShardDir::open(Arc::new(MemoryDisk::new()), PathBuf::from("second"));
     let opened = shard_dir.and_then(|shard_dir| {

@@ -1,10 +1,11 @@
-//! What was done, shard by shard: put together from the clients' answers, and for transfers between shards from the
-//! records that their steps have left.
+//! Reconstructs the events applied on each shard from the clients' responses and, for cross-shard transfers,
+//! from the records left by their steps.
 //!
-//! **Invariants.** A payment that crosses has one record on each side, of one amount, or none and is refused on both. What only reserves, and
-//! what set out before payments had one record, has one reservation, at most one leg, and at most one end of either; where
-//! the leg moved money, both sides moved the same; where it was refused, or the reservation has lapsed, both sides
-//! released theirs. Whatever contradicts this, or the client's answer, is a failure of the run.
+//! **Invariants.** A cross-shard payment either has one record on each side, with the same amount, or has
+//! none and is rejected on both. A pending transfer, or a payment started before single-record payments were
+//! introduced, has one reservation, at most one leg, and at most one resolution of each. If the leg moved
+//! money, both sides moved the same amount. If it was rejected or the reservation expired, both sides
+//! released their reservations. Anything that contradicts this or the client's response fails the run.
 
 use crate::clients::{SubmittedTransfer, POST_OR_VOID, History, status_of};
 use crate::oracle::shard_of_account;
@@ -19,49 +20,51 @@ use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// How long a node may take to let somebody look into its machine.
+/// Timeout for inspecting a node's state machine.
 const INSPECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What one shard's book was asked, and what it must have said.
+/// A request to one shard's ledger and its expected result.
 #[derive(Clone, Debug)]
 pub struct TrailEvent {
-    /// The stamp of the last of them. A refused leg leaves the stamp of the transfer before it.
+    /// The timestamp of the last transfer. A rejected leg has the timestamp of the transfer before it.
     pub timestamp: Timestamp,
-    /// A chain, or a transfer that stands alone, as the book was asked.
+    /// A chain or a single transfer, as submitted to the ledger.
     pub transfers: Vec<Transfer>,
-    /// The book's words.
+    /// The statuses that the ledger returned.
     pub expected: Vec<Status>,
-    /// When the client asked and was answered, in virtual milliseconds; nobody asks for what lapses.
+    /// The client's request and response times, in virtual milliseconds. `None` for an expiry, which no
+    /// client requests.
     pub window: Option<(u64, u64)>,
-    /// Whether it left a mark behind another record instead of a record.
+    /// Whether the event left a marker after another record instead of a record of its own.
     pub is_marker: bool,
 }
 
-/// A payment to another shard: reserved at a moment that no record tells, until its payee's shard had decided.
+/// A payment to another shard. Its amount was reserved from an unrecorded time until the payee's shard
+/// decided.
 #[derive(Clone, Copy, Debug)]
 pub struct SentPayment {
-    /// Who paid.
+    /// The payer's account.
     pub payer: AccountId,
-    /// How much.
+    /// The amount paid.
     pub amount: u128,
-    /// When the client asked and was answered, in virtual milliseconds.
+    /// The client's request and response times, in virtual milliseconds.
     pub window: (u64, u64),
-    /// The stamp of its record; none where it was refused.
+    /// The timestamp of its record, or `None` if it was rejected.
     pub posted: Option<Timestamp>,
 }
 
-/// See the module.
+/// The reconstructed events. See the module documentation.
 #[derive(Default, Debug)]
 pub struct Trail {
-    /// By shard, in the order of its log.
+    /// Events by shard, in log order.
     pub events: BTreeMap<u32, Vec<TrailEvent>>,
-    /// By payer's shard, what had one record on each side.
+    /// Payments with one record on each side, by the payer's shard.
     pub sent: BTreeMap<u32, Vec<SentPayment>>,
-    /// For each order under which stamp it was posted, if it was.
+    /// For each request, the timestamp at which it was posted, if it was.
     pub posted: Vec<Option<Timestamp>>,
 }
 
-/// Where an order goes.
+/// The shard or shards that a transfer is routed to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum TransferRoute {
     Local(u32),
@@ -77,12 +80,12 @@ struct Tracer<'a> {
     history: &'a History,
     directory: &'a Directory,
     records: BTreeMap<(u32, TransferId), Transfer>,
-    /// By reservation, the order that posted or voided it.
+    /// For each reservation, the request that posted or voided it.
     resolved_by: BTreeMap<TransferId, usize>,
     trail: Trail,
 }
 
-/// Follows every order.
+/// Traces every transfer request.
 pub async fn reconstruct(sim_cluster: &SimCluster, history: &History) -> Trail {
     let Some(index) = sim_cluster.hosts.iter().find_map(|index| index.running.as_ref()) else {
         return Trail::default();
@@ -126,7 +129,7 @@ pub async fn reconstruct(sim_cluster: &SimCluster, history: &History) -> Trail {
     tracer.trail
 }
 
-/// The records that steps have left, as one member of each shard has them.
+/// Reads the records left by cross-shard steps from one replica of each shard.
 async fn records_of(
     sim_cluster: &SimCluster,
     steps: &BTreeSet<(u32, TransferId)>,
@@ -171,8 +174,9 @@ impl Tracer<'_> {
         self.run_trace.fail(&format!("transfer {}: {message}", transfer.id.get()));
     }
 
-    /// Where customers have moved to another shard, nobody can say by today's directory which shard was asked: only what was
-    /// posted is known, not in which order.
+    /// Takes the responses at face value. After customers have moved to another shard, the current cluster
+    /// directory no longer shows which shard served a request, so only the set of posted transfers is known,
+    /// not their order.
     fn trust_responses(&mut self) {
         let history = self.history;
         for (first, request) in
@@ -192,7 +196,7 @@ impl Tracer<'_> {
         self.trail.events.clear();
     }
 
-    /// A chain, or an order that stands alone.
+    /// Traces a chain or a single transfer.
     fn trace(&mut self, requests: &[SubmittedTransfer], first: usize) {
         let mut responses = Vec::with_capacity(requests.len());
         for request in requests {
@@ -222,7 +226,7 @@ impl Tracer<'_> {
                 self.trace_local(shard, requests, first, &results, window);
             }
             TransferRoute::CrossShard(source, target) if requests[0].transfer.flags.intersects(POST_OR_VOID) => {
-                // On the source the clearing account stands for the payee.
+                // On the source shard, the clearing account takes the place of the payee.
                 let mut request = requests[0].clone();
                 let clearing = clearing(source, target, &request.transfer);
                 request.transfer.credit_account_id = clearing;
@@ -243,11 +247,11 @@ impl Tracer<'_> {
         results: &[(Timestamp, Status)],
         window: (u64, u64),
     ) {
-        // Refused by an earlier attempt, nobody knows when: it changed no balance.
+        // Rejected by an earlier attempt at an unknown time. It changed no balance.
         if results.iter().any(|(_, status)| *status == Status::IdAlreadyFailed) {
             return self.run_trace.cover("a lost refusal was found again as `id_already_failed`");
         }
-        // Posted by an earlier attempt, whose answer was lost. A chain says so once, and stops there.
+        // Posted by an earlier attempt whose response was lost. A chain reports this once and stops there.
         let existing_index = results.iter().position(|(_, status)| *status == Status::Exists);
         let (last, expected) = match existing_index {
             Some(index) => {
@@ -282,7 +286,7 @@ impl Tracer<'_> {
         );
     }
 
-    /// A transfer from shard to shard, by the records of its steps.
+    /// Traces a cross-shard transfer through the records of its steps.
     fn trace_cross_shard(
         &mut self,
         (source, target): (u32, u32),
@@ -351,7 +355,7 @@ impl Tracer<'_> {
         self.trace_settlement((source, target), &requested, leg_record.is_transfer(), window);
     }
 
-    /// A payment from shard to shard that has one record on each side.
+    /// Traces a cross-shard payment that has one record on each side.
     fn trace_payment(
         &mut self,
         (source, target): (u32, u32),
@@ -422,7 +426,7 @@ impl Tracer<'_> {
         self.trail.sent.entry(source).or_default().push(sent);
     }
 
-    /// How both sides of a transfer from shard to shard came to their end.
+    /// Traces how both sides of a cross-shard transfer were resolved.
     fn trace_settlement(
         &mut self,
         (source, target): (u32, u32),

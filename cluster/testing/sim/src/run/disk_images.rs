@@ -1,8 +1,8 @@
-//! Machines that are restored from an image: any node, an image of any age.
+//! Restores machines from disk images: any node, from an image of any age.
 //!
-//! **The promise.** Where the other nodes run and can be heard, they know of every later start, and of every committed entry that the
-//! image lacks. So the node is refused, and replaced like one whose disk is lost; or the image lacks nothing that anybody relies on.
-//! Either way nothing that was answered is missing at the end.
+//! **Guarantee.** If the other nodes are running and reachable, they know of every later start and every
+//! committed entry that the image is missing. The node is then either rejected and replaced like one that
+//! lost its disk, or the image is missing nothing that matters. In both cases no acknowledged write is lost.
 
 use super::membership::OperatorRequest;
 use super::{FaultEnd, SimRun};
@@ -11,13 +11,13 @@ use fen_net::NodeId;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A node that was started again has been heard by its peers after this.
+/// The time within which a restarted node has contacted its peers.
 const PEER_CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
-/// So long the operator waits for a quiet moment.
+/// How long the operator waits for the cluster to become quiescent.
 const QUIESCENCE_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl SimRun {
-    /// Whether any other node refuses this one for its disk.
+    /// Returns whether any other node rejects this one because of a stale disk.
     fn is_rejected(&self, id: u64) -> bool {
         let others = self.sim_cluster.hosts.iter().filter(|host| host.id != id);
         let others = others.filter_map(|host| host.running.as_ref());
@@ -32,7 +32,8 @@ impl SimRun {
         }
     }
 
-    /// Whether there is an image, every other node runs, and all hear each other: so that who knows better can be heard.
+    /// Returns whether an image exists and all other nodes are running and connected, so that a peer can
+    /// detect the stale disk.
     fn can_restore(&self, node: usize) -> bool {
         let disconnects = |end: &FaultEnd| {
             !matches!(end, FaultEnd::Slow(_) | FaultEnd::SlowDisk(_) | FaultEnd::LongOutage(_))
@@ -41,7 +42,7 @@ impl SimRun {
         let is_member =
             |id: u64| directory.as_ref().is_some_and(|directory| directory.nodes.contains_key(&id));
         host.image.is_some()
-            // With one that has lied, most of a shard's disks would be gone.
+            // Together with a silently corrupted disk, a shard would lose a quorum of its disks.
             && self.sim_cluster.hosts.iter().all(|host| !host.disk_corrupted || !is_member(host.id))
             && directory.as_ref().is_some_and(|directory| directory.is_identified(NodeId(host.id)))
             && self.sim_cluster.hosts.iter().all(|host| host.running.is_some() || !is_member(host.id))
@@ -50,7 +51,7 @@ impl SimRun {
             && !self.fault_ends.iter().any(|(_, end)| disconnects(end))
     }
 
-    /// Whether every shard goes on without any one of its voters: one that was split off a moment ago has two.
+    /// Returns whether every shard tolerates the loss of any one voter. A freshly split shard has only two.
     fn can_lose_a_voter(&self) -> bool {
         let running = self.sim_cluster.hosts.iter().filter_map(|host| host.running.as_ref());
         let proposers = running.flat_map(|(node, _)| node.context().router.proposers());
@@ -75,7 +76,7 @@ impl SimRun {
         self.sim_cluster.hosts[node].disk = image;
         let deadline = Instant::now() + QUIESCENCE_TIMEOUT;
         self.start(node).await;
-        // Its disk may fail as any other does, and the node is started once more.
+        // Its disk may fail like any other, in which case the node is restarted.
         while self.sim_cluster.hosts[node].running.is_none()
             && !self.is_rejected(id)
             && Instant::now() < deadline
@@ -83,7 +84,7 @@ impl SimRun {
             self.supervise().await;
         }
         if let Some((started, _)) = &self.sim_cluster.hosts[node].running {
-            // A peer that was busy says it a little later.
+            // A busy peer may report the rejection slightly later.
             let _timed_out = tokio::time::timeout(PEER_CONTACT_TIMEOUT, started.failed()).await;
         }
         if self.is_rejected(id) {

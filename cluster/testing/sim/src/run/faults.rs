@@ -1,4 +1,4 @@
-//! What goes wrong in a run, as its plan says: nodes, disks, clocks and the network between them.
+//! Injects the faults of a run's plan into nodes, disks, clocks and the network.
 
 use super::{FaultEnd, SimRun};
 use crate::disk::BadWrite;
@@ -10,11 +10,11 @@ use fen_store::disk::{Call, Disk, InjectedFault as DiskTrouble, Effect};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// A cluster that is founded has written more to its log than this.
+/// A bootstrapped cluster has written more than this to its log.
 const LOG_PREFIX_BYTES: u64 = 32 << 10;
 
 impl SimRun {
-    /// Lets one thing go wrong.
+    /// Injects one fault.
     pub(super) async fn inject(&mut self, fault: PlannedFault) {
         let description = format!("{fault:?}");
         let kind =
@@ -90,7 +90,7 @@ impl SimRun {
         }
     }
 
-    /// Whether there is anybody whom it strikes.
+    /// Returns whether the fault has a target.
     fn has_target(&self, fault: PlannedFault) -> bool {
         let is_running = |node: usize| self.sim_cluster.hosts[node].running.is_some();
         match fault {
@@ -120,7 +120,7 @@ impl SimRun {
         }
     }
 
-    /// The way from the directory's leader to one of the others, by the nodes' ids.
+    /// Returns the link from the cluster directory's leader to another node, as node ids.
     fn link_from_directory_leader(&self, random: usize) -> Option<(u64, u64)> {
         let running =
             self.sim_cluster.hosts.iter().filter_map(|host| Some((host.id, host.running.as_ref()?)));
@@ -137,7 +137,7 @@ impl SimRun {
         self.schedule_fault_end(duration_ms, FaultEnd::Partition(links));
     }
 
-    /// The one disk that may lie does.
+    /// Injects silent corruption into the one disk that is allowed to have it.
     async fn inject_silent_corruption(&mut self, node: usize, writes: u64, mode: BadWrite) {
         self.sim_cluster.hosts[node].disk_corrupted = true;
         if let Some((_, disk_session)) = &self.sim_cluster.hosts[node].running {
@@ -146,7 +146,7 @@ impl SimRun {
         self.trigger_snapshots(node).await;
     }
 
-    /// The power goes, and some bits of the books rot meanwhile.
+    /// Cuts the power and flips some bits in the ledger files while the node is down.
     async fn inject_bit_rot(&mut self, node: usize, bits: u64) {
         self.sim_cluster.hosts[node].disk_corrupted = true;
         self.stop(node, true, Duration::from_millis(500)).await;
@@ -159,7 +159,7 @@ impl SimRun {
                 self.trace.cover("a bit of the books rotted");
             }
         }
-        // Not in what was written last, which a crash may have cut short.
+        // Avoid the last write, which a crash may have torn.
         let log = files_in(&disk, "log");
         if self.rng.chance(200_000)
             && let Some((path, size)) = log.iter().min()
@@ -201,7 +201,7 @@ impl SimRun {
     }
 }
 
-/// The ways from one side to the other, both ways, by the nodes' ids.
+/// Returns the links between the two sides in both directions, as node ids.
 fn links_between(sides: u64, nodes: usize) -> Vec<(u64, u64)> {
     let nodes = nodes as u64;
     let links = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to)));
@@ -210,7 +210,7 @@ fn links_between(sides: u64, nodes: usize) -> Vec<(u64, u64)> {
         .collect()
 }
 
-/// The files in a folder and below it that are not empty.
+/// Returns the non-empty files in a directory, recursively.
 fn files_in(disk: &dyn Disk, directory: &str) -> Vec<(PathBuf, u64)> {
     let mut files = Vec::new();
     let mut directories = vec![PathBuf::from(directory)];

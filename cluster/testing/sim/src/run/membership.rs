@@ -1,7 +1,8 @@
-//! The operator: who belongs to the cluster changes while everything else goes on, and goes wrong.
+//! The simulated operator, who changes the cluster membership while the workload runs and faults are
+//! injected.
 //!
-//! Each change is asked of any node until it is kept; the reconciler on the directory's leader carries it out, and may
-//! be killed at any step.
+//! Each change is retried on any node until it is persisted. The reconciler on the cluster directory's leader
+//! carries it out, and may be killed at any step.
 
 use super::SimRun;
 use crate::clients::SimClient;
@@ -18,12 +19,12 @@ use std::sync::Arc;
 use std::time::Duration;
 use tonic::{Request, Status};
 
-/// A node that is silent for so long will not have what was ordered for it.
+/// The number of retries before a change that involves an unresponsive node is abandoned.
 const RETRIES_MAX: u32 = 10;
-/// A backup that takes longer is given up.
+/// A backup that takes longer than this is abandoned.
 const BACKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What the operator asks for.
+/// A request from the operator.
 #[derive(Clone, Debug)]
 pub(super) enum OperatorRequest {
     Join(wire::Node),
@@ -45,7 +46,7 @@ async fn send_request(gateway: Gateway, operator_request: OperatorRequest) -> Re
 }
 
 impl SimRun {
-    /// The directory as the first node that runs has it.
+    /// Returns the cluster directory as seen by the first running node.
     pub(super) fn directory(&self) -> Option<Arc<Directory>> {
         let running = self.sim_cluster.hosts.iter().find_map(|host| host.running.as_ref());
         running.map(|(node, _)| node.context().router.directory())
@@ -71,13 +72,14 @@ impl SimRun {
         }
     }
 
-    /// The operator asks for a change until it is kept.
+    /// Spawns an operator who retries a change until it is persisted.
     pub(super) fn spawn_request(&mut self, operator_request: OperatorRequest) {
         let number = 300 + self.clients.len() as u64;
         let mut operator = SimClient::new(self.seed, number, self.client_context.clone());
         self.clients.push(tokio::spawn(async move {
             let mut result = operator.try_call_with_retry(|endpoint| send_request(endpoint.gateway, operator_request.clone())).await;
-            // A node that is to have a part in it may be down or cut off at the moment: the operator sees to that, and asks again.
+            // A node involved in the change may currently be down or partitioned. The operator waits for that
+            // to be fixed and retries.
             for _retry in 0..RETRIES_MAX {
                 if !result.as_ref().is_err_and(|reason| reason.contains("does not answer")) {
                     break;
@@ -100,7 +102,7 @@ impl SimRun {
         }));
     }
 
-    /// Backups, taken at any node; where one cannot be had, the next is tried.
+    /// Takes backups from random nodes. A failed backup is skipped.
     pub(super) fn back_up(&mut self, count: u64) {
         let number = 300 + self.clients.len() as u64;
         let mut operator = SimClient::new(self.seed, number, self.client_context.clone());
@@ -124,8 +126,8 @@ impl SimRun {
         }));
     }
 
-    /// Whether the newer release's ways are in force, where there is one: by now every node has it. Of a member that is given up
-    /// nobody can say what it knows, and the old ways stay.
+    /// Returns whether the newer release's behaviour is active, if there is one; by now every node has it
+    /// installed. The version of an abandoned node is unknown, so the old behaviour then stays active.
     pub(super) async fn is_upgraded(&self) -> bool {
         let Some(directory) = self.directory() else { return false };
         let is_old = self.sim_cluster.hosts.iter().all(|host| host.release == Release::CURRENT);
@@ -137,13 +139,13 @@ impl SimRun {
         send_request(node.gateway().clone(), OperatorRequest::Upgrade(wire::UpgradeRequest::default())).await.is_ok()
     }
 
-    /// Whether a member will never come back, and nobody has its place yet.
+    /// Returns whether a cluster member is permanently lost and not yet replaced.
     fn has_unreplaced_node(&self, directory: &Directory) -> bool {
         let is_lost = |host: &SimHost| host.lost.is_some() && directory.nodes.contains_key(&host.id);
         self.sim_cluster.hosts.iter().any(is_lost)
     }
 
-    /// A node that nobody has seen before, with an empty disk.
+    /// Starts a new node with an empty disk.
     pub(super) async fn start_new_node(&mut self) -> wire::Node {
         let index = self.sim_cluster.add_host();
         self.client_context.add_endpoint();
@@ -153,16 +155,16 @@ impl SimRun {
         wire::Node { id, peer_address: address.clone(), client_address: address }
     }
 
-    /// A node is gone with its disk. Not while another one's place is still being taken: of every shard a majority
-    /// keeps its disks.
+    /// Loses a node together with its disk. Does nothing while another replacement is in progress, so that a
+    /// quorum of every shard keeps its disks.
     async fn replace(&mut self, node: usize, restarts_empty: bool) -> Option<OperatorRequest> {
         let id = self.sim_cluster.hosts[node].id;
         let directory = self.directory()?;
-        // Its folder is written down a moment after it has joined.
+        // The identity of its data directory is recorded shortly after it joins.
         if restarts_empty && !directory.is_identified(NodeId(id)) {
             return None;
         }
-        // That one is lost is planned for only once the directory has heard of it.
+        // The plan accounts for a lost node only after the directory has been notified.
         let can_replace = directory.nodes.contains_key(&id) && !self.has_unreplaced_node(&directory);
         if !can_replace || !self.is_reconciled().await {
             return None;
@@ -180,7 +182,7 @@ impl SimRun {
         }))
     }
 
-    /// An operator who knows no better starts a node that has lost its disk once more.
+    /// Simulates an operator who mistakenly restarts a node that has lost its disk.
     async fn restart_with_empty_disk(&mut self, node: usize) {
         self.sim_cluster.hosts[node].disk = MemoryDisk::new();
         self.sim_cluster.start(node).await;
@@ -193,7 +195,7 @@ impl SimRun {
         self.sim_cluster.stop(node, true).await;
     }
 
-    /// Nodes that can take something in: not those that are gone, nor the one whose disk lies.
+    /// Returns the nodes that can host new replicas, excluding lost nodes and the one with silent corruption.
     fn eligible_nodes(&self, directory: &Directory) -> Vec<u64> {
         let is_eligible = |node: &u64| {
             let host = self.sim_cluster.hosts.iter().find(|host| host.id == *node);
@@ -203,7 +205,7 @@ impl SimRun {
         directory.nodes.keys().copied().filter(is_eligible).collect()
     }
 
-    /// A further shard, on three nodes that can take it in.
+    /// Builds a request for a new shard on three eligible nodes.
     fn split_request(&mut self, random: usize) -> Option<OperatorRequest> {
         let directory = self.directory()?;
         let mut nodes = self.eligible_nodes(&directory);
@@ -214,7 +216,7 @@ impl SimRun {
         Some(OperatorRequest::AddShard(wire::AddShardRequest { group, nodes, from: 0 }))
     }
 
-    /// How many shards there are, now that nothing is planned and every node knows what the directory says.
+    /// Updates the shard count, once the cluster is reconciled and every node has the current directory.
     pub(super) fn update_shard_count(&mut self) {
         let Some(directory) = self.directory() else { return };
         let highest = directory.shards.iter().map(|shard| shard.group).max().unwrap_or(0);

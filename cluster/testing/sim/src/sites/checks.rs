@@ -1,4 +1,4 @@
-//! What must hold once the second site has taken over, and once the first one is back.
+//! Invariants checked after failover to the second site, and after the first site returns.
 
 use super::{NODES, FAILOVER_TIMEOUT, TwoSiteRun, copy_file, collect_files};
 use crate::clients::{POST_OR_VOID, History, status_of};
@@ -15,16 +15,16 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Request;
 
-/// What customers know of a payment. They send some again, alone or in a chain that fails.
+/// The clients' view of a payment. Clients resend some payments, alone or in a chain that fails.
 #[derive(Clone, Copy, Default)]
 struct SentPayment {
-    /// When they heard first that it is made.
+    /// When the client first received a success result.
     acked_ms: Option<u64>,
-    /// When they heard first that it is refused.
+    /// When the client first received a rejection.
     rejected_ms: Option<u64>,
-    /// Whether it was sent without an answer.
+    /// Whether an attempt got no response.
     is_unacknowledged: bool,
-    /// Whether it ends a reservation.
+    /// Whether the payment posts or voids a pending transfer.
     resolves_pending: bool,
 }
 
@@ -40,7 +40,8 @@ impl SentPayment {
             };
             let is_created = match status_of(result) {
                 Some(CreateTransferStatus::Created | CreateTransferStatus::Exists) => true,
-                // A chain that an earlier attempt posted says so at one member, and leaves the others aside.
+                // A chain posted by an earlier attempt reports `Exists` for one event and a linked failure
+                // for the others.
                 Some(CreateTransferStatus::LinkedEventFailed) => {
                     let chain = &history.transfers[order.chain.clone()];
                     let mut statuses = chain.iter().filter_map(|event| status_of(event.response?.1));
@@ -56,7 +57,8 @@ impl SentPayment {
 }
 
 impl TwoSiteRun {
-    /// Nothing is on its way between the second site's shards any more, and all members have applied the same.
+    /// Returns whether no cross-shard transfer is in flight at the second site and all replicas have applied
+    /// the same entries.
     async fn is_quiescent(&self) -> bool {
         let mut applied: BTreeMap<u32, u64> = BTreeMap::new();
         for host in &self.sites[1].hosts {
@@ -78,7 +80,8 @@ impl TwoSiteRun {
         true
     }
 
-    /// Payments that were answered and are not there; none of them may be one that was promised, and no refused one is there.
+    /// Returns the acknowledged payments that are missing. Fails if one of them was guaranteed, or if a
+    /// rejected payment exists.
     async fn missing_payments(&mut self) -> Result<BTreeSet<TransferId>, String> {
         let payments: Vec<(TransferId, SentPayment)> = {
             let history = self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner);
@@ -99,7 +102,8 @@ impl TwoSiteRun {
                     (Some(_), false) if !sent.resolves_pending => {
                         missing_payments.insert(*id);
                     }
-                    // What was under way when the site was lost is decided anew: its refusal may be lost, too.
+                    // Payments in flight when the site failed are decided again, so their rejections may be
+                    // lost too.
                     (None, true)
                         if !sent.is_unacknowledged && sent.rejected_ms.is_some_and(|at| at <= self.recovery_point_ms) =>
                     {
@@ -134,7 +138,7 @@ impl TwoSiteRun {
         Err("nobody looks transfers up".to_owned())
     }
 
-    /// The books of the second site are right, and no payment is half there.
+    /// Checks that the second site's ledger is consistent and that no payment is partially applied.
     pub(super) async fn check_second_site(&mut self) -> Result<BTreeSet<TransferId>, String> {
         let started = Instant::now();
         while !self.is_quiescent().await {
@@ -161,8 +165,9 @@ impl TwoSiteRun {
         self.missing_payments().await
     }
 
-    /// Every machine of the first site of which there is an image. Where most are, no living peer may know what their logs held since: the one
-    /// case in which entries can be lost. What members apply from then on is still held against each other.
+    /// Restores every node of the first site that has a disk image. If a majority is restored, no live peer
+    /// may know what their logs held since: the only case in which entries can be lost. Entries that replicas
+    /// apply afterwards are still compared with each other.
     fn restore_first_from_images(&mut self) {
         let mut restored = 0;
         for host in &mut self.sites[0].hosts {
@@ -177,7 +182,7 @@ impl TwoSiteRun {
         }
     }
 
-    /// The first site's machines start again, some of them from older images, and find the fence.
+    /// Restarts the first site's nodes, some from older disk images, and checks that they detect the fence.
     pub(super) async fn restart_first_site(
         &mut self,
         feed: &str,
@@ -186,7 +191,8 @@ impl TwoSiteRun {
         let mut found = Vec::new();
         collect_files(&self.copy, Path::new(""), &mut found);
         if found.is_empty() {
-            // Nothing ever came of its archive, so it has to be shut out by hand (`fen cluster fence`).
+            // Nothing from its archive was ever copied, so the site must be fenced manually
+            // (`fen cluster fence`).
             self.trace.cover("a site was not shut out by its archive");
             return Ok(());
         }
@@ -238,7 +244,7 @@ impl TwoSiteRun {
             }
             self.supervise().await;
         }
-        // On older copies of most disks nobody may be there to tell.
+        // If most disks are stale copies, no node may be able to report the losses.
         if has_stale_disks { Ok(()) } else { Err("the first site does not say what was lost".to_owned()) }
     }
 }

@@ -1,14 +1,14 @@
-//! The rows of exports: what each holds, in order, as texts. None of them needs quotes in CSV.
+//! Export rows: the columns in order, and their values as text. No value needs quoting in CSV.
 //!
-//! Amounts are whole numbers of minor units. Ids and `user_data_128` have 128 bits, more than most tools' integers: they
-//! are decimal texts, as in all of Fen's JSON. On a cluster a record's number is its shard's; a ledger in a directory is
-//! shard 0.
+//! Amounts are integers in minor units. Ids and `user_data_128` have 128 bits, which exceeds the integers of
+//! most tools, so they are decimal strings, as in all of Fen's JSON. In a cluster, record numbers are per
+//! shard. A standalone ledger in a directory is shard 0.
 
 use super::date;
 use fen_book::Account;
 use fen_ledger::export::{ExportLine, RecordKind};
 
-/// What a row of transfers holds.
+/// The columns of a transfer row.
 pub const TRANSFER_COLUMNS: [&str; 18] = [
     "number",
     "id",
@@ -30,7 +30,7 @@ pub const TRANSFER_COLUMNS: [&str; 18] = [
     "shard",
 ];
 
-/// What a row of accounts holds.
+/// The columns of an account row.
 pub const ACCOUNT_COLUMNS: [&str; 12] = [
     "id",
     "ledger",
@@ -46,12 +46,12 @@ pub const ACCOUNT_COLUMNS: [&str; 12] = [
     "flags",
 ];
 
-/// What a record does, as it is written.
+/// Returns the name of the record's kind.
 pub fn kind(line: &ExportLine) -> &'static str {
     RecordKind::of(&line.record).name()
 }
 
-/// A record's row.
+/// Returns the row for a transfer record.
 pub fn transfer(shard: u32, line: &ExportLine) -> [String; TRANSFER_COLUMNS.len()] {
     let record = &line.record;
     [
@@ -76,7 +76,7 @@ pub fn transfer(shard: u32, line: &ExportLine) -> [String; TRANSFER_COLUMNS.len(
     ]
 }
 
-/// An account's row.
+/// Returns the row for an account.
 pub fn account(account: &Account) -> [String; ACCOUNT_COLUMNS.len()] {
     [
         account.id.to_string(),

@@ -1,7 +1,8 @@
 //! The change feed as newline-delimited JSON.
 //!
-//! A command that moved no money is told by the names that `fen exec` takes it by, as far as its fields are of a fixed
-//! size, and whole by its bytes in `encoded`: as the log keeps them, and as gRPC takes loan commands.
+//! A command that moved no money is reported in two forms. Its fixed-size fields appear under the names that
+//! `fen exec` accepts. `encoded` holds the complete command as bytes, in the encoding that the log stores and
+//! that gRPC accepts for loan commands.
 
 use crate::loans::LOAN_OPS;
 use crate::receivables::write_receivable;
@@ -18,12 +19,12 @@ use fen_ledger::Change;
 use fen_terms::Day;
 use std::fmt::Write as _;
 
-/// Appends formatted text; writing to a string has no way to fail.
+/// Appends formatted text. Writing to a string cannot fail.
 macro_rules! append {
     ($out:expr, $($format:tt)*) => { write!($out, $($format)*).expect("writing to a string cannot fail") };
 }
 
-/// A change and the position behind it, as one line.
+/// Appends one line with a change and the feed position after it.
 pub fn change(out: &mut String, position: &str, change: &Change) {
     let (kind, field) = match change {
         Change::Opened(_) => ("opened", "account"),
@@ -43,7 +44,8 @@ pub fn change(out: &mut String, position: &str, change: &Change) {
     out.push_str("}\n");
 }
 
-/// A command that was applied, as an object: when, by the names that `fen exec` takes it by, and whole in `encoded`.
+/// Writes an applied command as an object: its timestamp, its fields under the names that `fen exec` accepts,
+/// and the complete command in `encoded`.
 pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
     append!(
         out,
@@ -84,9 +86,10 @@ pub fn write_non_money(out: &mut String, non_money: &NonMoneyRecord) {
             out.push_str(",\"op\":\"caller\",\"who\":");
             write_text(out, &name);
         }
-        // It is JSON already.
+        // The grants are already JSON.
         Ok(Applied::Grants(grants)) => append!(out, ",\"op\":\"grants\",\"grants\":{grants}"),
-        // Loans with their decisions are told as one and the other. What is of a newer release, its bytes tell.
+        // A loan with its decision is reported as two separate changes. A command from a newer release
+        // appears only as encoded bytes.
         Ok(Applied::Agreements(AgreementCommand::Lend(_))) | Err(_) => {}
     }
     out.push_str(",\"encoded\":\"");
@@ -266,7 +269,7 @@ fn write_file(out: &mut String, order: &BatchOrder) {
     }
 }
 
-/// Records that cannot be read, both inclusive, and the position behind them, as one line.
+/// Appends one line with an inclusive range of unreadable records and the feed position after it.
 pub fn gap(out: &mut String, position: &str, records: (u64, u64), reason: &str) {
     out.push_str("{\"position\":");
     write_text(out, position);

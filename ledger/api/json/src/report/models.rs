@@ -1,4 +1,5 @@
-//! How models do, for machines: also what a shard answers, so that the reports of several can be joined.
+//! Machine-readable performance reports for credit models. Shards respond in the same format, so that their
+//! reports can be merged.
 
 use crate::responses::{ToResponse as _, Minor, responses};
 use data_encoding::HEXLOWER;
@@ -9,56 +10,57 @@ use std::collections::BTreeMap;
 responses! {
     /// A model's decisions and loans in one currency.
     struct ModelReport {
-        /// SHA-256 of its file.
+        /// The SHA-256 hash of the model file.
         model: String,
-        /// The currency, by its ISO 4217 number.
+        /// The ISO 4217 numeric currency code.
         ledger: u32,
-        /// What its scores are: `probability`, `points` or `sum`.
+        /// The scale of the scores: `probability`, `points` or `sum`.
         scale: String,
-        /// By rising month.
+        /// In ascending order of month.
         months: Vec<MonthReport>,
-        /// By rising score.
+        /// In ascending order of score.
         bands: Vec<BandReport>,
-        /// Its loans to people who had none before.
+        /// The model's loans to first-time borrowers.
         first_time_borrowers: LoansReport,
-        /// How far the last month's scores are from those before: the population stability index. Below 0.1 they are steady, above
-        /// 0.25 other people ask than those that the model was made for. Not there before a hundred decisions on either side.
+        /// The population stability index of the last month's scores against earlier scores. Below 0.1 the
+        /// scores are stable. Above 0.25 the applicants differ from the population that the model was built
+        /// for. Absent until both samples have 100 decisions.
         drift: Option<String>,
     }
 
-    /// What a model decided in a month.
+    /// A model's decisions in one month.
     struct MonthReport of |stats: &MonthOfModel| {
-        /// As 2026-03.
+        /// In the form 2026-03.
         month: String = String::new(),
         approved: u64,
-        /// Cases that it left to a person.
+        /// Applications referred for manual review.
         referred: u64,
         refused: u64,
-        /// Cases by the number of their score's band.
+        /// The number of applications in each score band, keyed by band number.
         scores: BTreeMap<i64, u64> = stats.scores.clone(),
     }
 
-    /// The loans of a band of scores.
+    /// The loans in one score band.
     struct BandReport {
-        /// Its number.
+        /// The band number.
         band: i64,
-        /// The least score.
+        /// The inclusive lower bound of the scores.
         from: Option<String>,
-        /// Scores are below this.
+        /// The exclusive upper bound of the scores.
         below: Option<String>,
-        /// How many cases were decided.
+        /// The number of applications decided.
         decided: u64,
-        /// What was paid out on them.
+        /// The loans disbursed for these applications.
         loans: LoansReport [flatten],
     }
 
-    /// Loans, with those that went bad.
+    /// Totals of a set of loans and of the bad loans among them.
     struct LoansReport: Copy, Default of |loans: &LoansOfModel| {
         loans: u64,
         drawn: Minor,
-        /// Those that do not perform, or were given up.
+        /// The number of loans that are non-performing or written off.
         bad_loans: u64,
-        /// What is outstanding of those, or was given up.
+        /// The amount outstanding or written off on the bad loans.
         bad: Minor,
     }
 }
@@ -73,7 +75,7 @@ impl LoansReport {
 }
 
 impl MonthReport {
-    /// All cases of the month.
+    /// Returns the total number of applications in the month.
     pub fn decided(&self) -> u64 {
         self.approved + self.referred + self.refused
     }
@@ -99,7 +101,7 @@ impl From<&ModelPerformance> for ModelReport {
         for (band, count) in months.iter().flat_map(|month| &month.scores) {
             *decided.entry(*band).or_default() += count;
         }
-        // A loan's decision is on the shard of its customer, and so among these.
+        // A loan's decision is stored on its customer's shard, so it is among these decisions.
         let bands = decided.into_iter().map(|(band, decided)| {
             let (from, below) = model.scale.ends(band);
             let text = |score: Option<Score>| score.map(|score| score.to_string());
@@ -139,13 +141,13 @@ impl ModelReport {
         self.drift = drift(&self.months);
     }
 
-    /// Whether a low score is good.
+    /// Returns whether the score measures risk, so that lower is better.
     pub fn is_risk(&self) -> bool {
         self.scale == ScoreScale::Probability.name()
     }
 }
 
-/// Joins the reports of several shards.
+/// Merges the reports of several shards.
 pub fn join(parts: impl IntoIterator<Item = ModelReport>) -> Vec<ModelReport> {
     let mut all: Vec<ModelReport> = Vec::new();
     for part in parts {
@@ -158,11 +160,11 @@ pub fn join(parts: impl IntoIterator<Item = ModelReport>) -> Vec<ModelReport> {
     all
 }
 
-/// Fewer decisions than these differ by chance alone.
+/// The minimum sample size for drift. Smaller samples differ by chance alone.
 const DRIFT_CASES_MIN: u64 = 100;
 
-/// The population stability index of the last month against all before it. Half a case is added to every band, so that an empty
-/// one can be compared.
+/// Returns the population stability index of the last month against all earlier months. Adds 0.5 to the count
+/// of every band, so that empty bands can be compared.
 fn drift(months: &[MonthReport]) -> Option<String> {
     let (last, before) = months.split_last()?;
     let mut bands: BTreeMap<i64, [u64; 2]> = BTreeMap::new();
@@ -207,7 +209,8 @@ mod tests {
     fn drift_measures_a_change_in_applicants() {
         let before = month("2026-02", &[(1, 100), (2, 100)]);
         assert_eq!(drift(&[before.clone(), month("2026-03", &[(1, 50), (2, 50)])]).unwrap(), "0.000");
-        // By hand: (0.7 - 0.5) ln(0.7 / 0.5) + (0.3 - 0.5) ln(0.3 / 0.5), with half a case more in each band.
+        // Calculated by hand: (0.7 - 0.5) ln(0.7 / 0.5) + (0.3 - 0.5) ln(0.3 / 0.5), with 0.5 added to the
+        // count of each band.
         assert_eq!(drift(&[before.clone(), month("2026-03", &[(1, 70), (2, 30)])]).unwrap(), "0.166");
         assert_eq!(drift(&[before, month("2026-03", &[(1, 99)])]), None);
         assert_eq!(drift(&[]), None);

@@ -1,4 +1,4 @@
-//! The portfolio for machines.
+//! The loan portfolio report in JSON.
 
 use super::models::ModelReport;
 use crate::responses::{ToResponse as _, Date, Id, Minor, responses};
@@ -9,7 +9,7 @@ use fen_book::loan::portfolio::{AGEING, Portfolio, ProductPortfolio, Slice, Vint
 use std::collections::BTreeMap;
 
 responses! {
-    /// The loan book.
+    /// The loan portfolio.
     struct PortfolioResponse {
         as_of: Option<Date>,
         products: Vec<ProductPortfolioResponse>,
@@ -43,22 +43,22 @@ responses! {
         compensation_billed: Minor,
     }
 
-    /// Some of the loans.
+    /// Totals for a subset of the loans.
     struct SliceResponse of |slice: &Slice| {
         loans: u64,
         principal: Minor,
         provision: Minor,
     }
 
-    /// Loans by the days that they are past due.
+    /// Loans grouped by days past due.
     struct AgeingResponse {
         days_past_due: String,
         slice: SliceResponse [flatten],
     }
 
-    /// Loans by the month in which they were first drawn.
+    /// Loans grouped by the month of their first draw.
     struct VintageResponse of |vintage: &Vintage| {
-        /// As 2026-03
+        /// In the form 2026-03
         month: String = String::new(),
         loans: u64,
         drawn: Minor,
@@ -68,7 +68,7 @@ responses! {
         written_off: Minor,
     }
 
-    /// What a party that bears a part of loans has at stake.
+    /// The exposure of a party that funds a share of the loans.
     struct FunderResponse of |funder: &(u128, Money)| {
         id: Id = Id(funder.0),
         at_stake: Minor = funder.1.to_response(),
@@ -88,18 +88,18 @@ fn vintage(((year, month), vintage): (&(i32, u32), &Vintage)) -> VintageResponse
     VintageResponse { month: format!("{year}-{month:02}"), ..vintage.to_response() }
 }
 
-/// What does not perform of all that is outstanding.
+/// Returns the non-performing share of the outstanding principal, in parts per million.
 fn non_performing_ppm(product: &ProductPortfolio) -> Option<u64> {
     let (non_performing, outstanding) = (product.non_performing().get(), product.open.principal.get());
     (non_performing * 1_000_000).checked_div(outstanding).and_then(|parts| u64::try_from(parts).ok())
 }
 
-/// The portfolio as one object.
+/// Formats the portfolio as one JSON object.
 pub fn portfolio(portfolio: &Portfolio) -> String {
     portfolio_with_models(portfolio, &[])
 }
 
-/// The same with the models that decided about its loans.
+/// Formats the portfolio together with the credit models that decided its loans.
 pub fn portfolio_with_models(portfolio: &Portfolio, models: &[ModelReport]) -> String {
     to_json(&PortfolioResponse {
         models: models.to_vec(),

@@ -1,9 +1,11 @@
-//! Reports that a line of `fen exec` asks for. **A new one costs an entry in the table below**: its op, its page in REST, what it is about
-//! (which says who may ask), what is asked with it, what it answers, how the answers of several shards become one, and the function that
-//! answers it from a book. The commands of `fen exec`, REST with its description, the way between nodes, rights, the audit stream and
-//! `books.ask(...)` of every tool follow from it.
+//! Reports that can be requested through `fen exec`. **A new report needs only an entry in the table below**:
+//! its op, its REST path, its subject (which determines who may request it), its parameters, its result type,
+//! how the results of several shards are merged, and the function that computes it from a book. The
+//! `fen exec` commands, the REST API and its description, forwarding between nodes, authorisation, the audit
+//! stream and `books.ask(...)` in every tool are derived from that entry.
 //!
-//! A ledger in this process and a cluster answer alike: a gateway sends the line on to the shards and joins what they find.
+//! An in-process ledger and a cluster return the same results: a gateway forwards the request line to the
+//! shards and merges their results.
 
 use super::models::{self, ModelReport};
 use crate::agreement_reply::{AgreementsResponse, DepositResponse, DepositProductResponse};
@@ -21,91 +23,92 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-/// What a list has of each shard, at most.
+/// The maximum number of entries that a list takes from each shard.
 const LIST_ENTRIES_MAX: usize = 100;
 
-/// What shards found, each document in JSON.
+/// The results of each shard, as JSON documents.
 type ShardDocuments = Vec<Vec<Option<String>>>;
 
-/// What a report is about: it says who may ask, and how the audit stream names what was asked for.
+/// The subject of a report. It determines who may request the report and how the audit stream names the
+/// requested resource.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReportSubject {
-    /// Accounts, or what is agreed on them.
+    /// Accounts or their agreements.
     Account,
-    /// Claims between accounts.
+    /// Receivables between accounts.
     Receivable,
     /// Loans.
     Loan,
-    /// Decisions about loans.
+    /// Credit decisions.
     Decision,
-    /// Sums over all loans by credit model.
+    /// Totals over all loans by credit model.
     Model,
-    /// Terms that many accounts share.
+    /// Terms shared by many accounts.
     Product,
 }
 
-/// What is asked with a report.
+/// The parameters of a report.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReportParameters {
-    /// Nothing.
+    /// No parameters.
     Nothing,
-    /// `ids`; there is an answer for each, or none.
+    /// `ids`. Each id has one result, which may be absent.
     Ids,
     /// `account_id`.
     Account,
 }
 
-/// A report in REST. `{id}` or `{what}` in its path is what is asked with it.
+/// The REST route of a report. `{id}` or `{what}` in the path is the report's parameter.
 #[derive(Clone, Copy, Debug)]
 pub struct ReportRoute {
-    /// Its op.
+    /// The operation name.
     pub op: &'static str,
-    /// Its path.
+    /// The URL path.
     pub path: &'static str,
-    /// What it tells.
+    /// A description of the report.
     pub description: &'static str,
-    /// What is asked with it.
+    /// The report's parameters.
     pub form: ReportParameters,
-    /// The schema of an answer.
+    /// The schema of one result.
     pub schema: fn() -> Value,
 }
 
-/// A question whose answers are of one kind: [`question`] has one for each report.
+/// A report query with a statically typed result. [`question`] has one for each report.
 pub trait TypedReport {
-    /// What it finds.
+    /// The type of one result.
     type Output;
 
-    /// The report that asks it.
+    /// Converts the query to its report.
     fn report(self) -> Report;
 
-    /// Its answers; `None` where these are another one's.
+    /// Extracts the typed results. Returns `None` if they belong to a different report.
     fn extract_results(results: ReportAnswers) -> Option<Vec<Option<Self::Output>>>;
 }
 
-/// A reply of `fen exec`.
+/// A response from `fen exec`.
 #[derive(Deserialize)]
 struct ReportReply<T> {
     results: Vec<Option<T>>,
 }
 
-/// Each entry: its op, its path, what it is about; its name with what is asked, what it answers, how shards' answers are joined, and what
-/// a book answers.
+/// Each entry gives the op, the path, the subject, the name with its parameter, the result type, the strategy
+/// for merging shard results, and the function that computes the results from a book.
 macro_rules! reports {
     ($($(#[doc = $words:literal])+ $op:literal $path:literal $subject:ident
         $name:ident($asked:ident: $type:ty) -> $found:ty, $join:ident, |$book:ident| $answer:expr;)*) => {
-        /// A report, with what is asked.
+        /// A report request with its parameters.
         #[derive(Clone, PartialEq, Eq, Debug)]
         pub enum Report {
             $($(#[doc = $words])+ $name($type),)*
         }
 
-        /// What a report finds; `None` for an id that is not there.
+        /// The results of a report, with `None` for each id that does not exist.
         #[derive(Clone, PartialEq, Eq, Debug)]
         pub enum ReportAnswers {
             $($(#[doc = $words])+ $name(Vec<Option<$found>>),)*
         }
 
-        /// The reports, each as a question that knows the type of its answers.
+        /// One query type for each report, with a statically typed result.
         pub mod question {
             use super::*;
 
@@ -127,10 +130,10 @@ macro_rules! reports {
         }
 
         impl Report {
-            /// The ops of all reports.
+            /// The operation names of all reports.
             pub const OPS: &'static [&'static str] = &[$($op),*];
 
-            /// All reports in REST.
+            /// The REST routes of all reports.
             pub const ROUTES: &'static [ReportRoute] = &[$(ReportRoute {
                 op: $op,
                 path: $path,
@@ -139,35 +142,36 @@ macro_rules! reports {
                 schema: <$found as HasSchema>::schema,
             }),*];
 
-            /// The op that asks for it.
+            /// Returns the report's operation name.
             pub fn op(&self) -> &'static str {
                 match self {
                     $(Self::$name { .. } => $op,)*
                 }
             }
 
-            /// What it is about.
+            /// Returns the report's subject.
             pub fn subject(&self) -> ReportSubject {
                 match self {
                     $(Self::$name { .. } => ReportSubject::$subject,)*
                 }
             }
 
-            /// The ids that are asked for.
+            /// Returns the requested ids.
             pub fn ids(&self) -> Vec<String> {
                 match self {
                     $(Self::$name($asked) => $asked.ids(),)*
                 }
             }
 
-            /// The account whose own shard alone answers it; `None` where all shards do.
+            /// Returns the account whose home shard alone serves the report, or `None` if all shards are
+            /// queried.
             pub fn home(&self) -> Option<AccountId> {
                 match self {
                     $(Self::$name($asked) => $asked.account().filter(|_| $join.is_home_shard_only),)*
                 }
             }
 
-            /// From a line's fields; `None` where its op is no report's.
+            /// Parses the fields of a request line. Returns `None` if `op` is not a report.
             pub(crate) fn read(op: &str, fields: &[Field]) -> Option<Result<Self, FieldError>> {
                 match op {
                     $($op => Some(<$type>::read(fields).map(Self::$name)),)*
@@ -175,7 +179,7 @@ macro_rules! reports {
                 }
             }
 
-            /// The line that asks for it.
+            /// Formats the report as a request line.
             pub fn line(&self) -> String {
                 let asked = match self {
                     $(Self::$name($asked) => $asked.to_json_fields(),)*
@@ -183,14 +187,14 @@ macro_rules! reports {
                 format!("{{\"op\":\"{}\"{asked}}}", self.op())
             }
 
-            /// The same in several, each for so many ids at most.
+            /// Splits the request into several, each with a bounded number of ids.
             pub fn in_parts(self, most: usize) -> Vec<Self> {
                 match self {
                     $(Self::$name($asked) => $asked.split(most).into_iter().map(Self::$name).collect(),)*
                 }
             }
 
-            /// What a book answers.
+            /// Computes the results from a book.
             #[allow(unused_variables, reason = "some reports are asked for with nothing")]
             pub fn answer(&self, book: &Book) -> ReportAnswers {
                 match self {
@@ -201,20 +205,20 @@ macro_rules! reports {
                 }
             }
 
-            /// What replies of `fen exec` to it, or to its [parts](Self::in_parts), tell.
+            /// Parses the responses of `fen exec` to this report or to its [parts](Self::in_parts).
             ///
             /// # Errors
-            /// Where one cannot be read.
+            /// Returns an error if a response cannot be parsed.
             pub fn answers(&self, replies: &[String]) -> serde_json::Result<ReportAnswers> {
                 match self {
                     $(Self::$name { .. } => results(replies).map(ReportAnswers::$name),)*
                 }
             }
 
-            /// One answer of what several shards found.
+            /// Merges the results of several shards.
             ///
             /// # Errors
-            /// Where a part cannot be read.
+            /// Returns an error if a shard's result cannot be parsed.
             pub fn join(&self, parts: ShardDocuments) -> serde_json::Result<Vec<Option<Document>>> {
                 let joined = match self {
                     $(Self::$name { .. } => ($join.join)(parts),)*
@@ -224,7 +228,7 @@ macro_rules! reports {
         }
 
         impl ReportAnswers {
-            /// Each in JSON.
+            /// Serializes each result as JSON.
             pub fn documents(&self) -> Vec<Option<Document>> {
                 match self {
                     $(Self::$name(found) => found.iter().map(|found| found.as_ref().map(document)).collect(),)*
@@ -235,11 +239,11 @@ macro_rules! reports {
 }
 
 reports! {
-    /// The deposits that accounts are, or were last.
+    /// The current or most recent deposit of each account.
     "lookup_deposits" "/v1/deposits/{id}" Account
     Deposits(ids: Vec<AccountId>) -> DepositResponse, BY_ID, |book| each(ids, |id| book.deposit(*id));
 
-    /// What accounts' money may be spent on, what is held of it, and what their customers may do.
+    /// The spending rules, holds and customer restrictions of each account.
     "lookup_rules" "/v1/accounts/{id}/rules" Account
     Rules(ids: Vec<AccountId>) -> AgreementsResponse, BY_ID, |book| ids.iter().map(|id| AgreementsResponse::of(book, *id)).collect();
 
@@ -247,7 +251,7 @@ reports! {
     "lookup_loans" "/v1/loans/{what}" Loan
     Loans(ids: Vec<LoanId>) -> LoanResponse, BY_ID, |book| each(ids, |id| book.loans().view(*id, book.accounts()));
 
-    /// The loans and lines of credit of an account, in the order in which they were made.
+    /// The loans and credit lines of an account, in order of creation.
     "get_account_loans" "/v1/accounts/{id}/loans" Loan
     AccountLoans(account: AccountId) -> LoanSummary, HOME_SHARD, |book| {
         each(&book.loans().of_account(*account, book.accounts()), |id| book.loans().view(*id, book.accounts()))
@@ -257,40 +261,42 @@ reports! {
     "lookup_decisions" "/v1/decisions/{id}" Decision
     Decisions(ids: Vec<u128>) -> DecisionResponse, BY_ID, |book| each(ids, |id| book.decisions().get(*id));
 
-    /// How each credit model does.
+    /// The performance of each credit model.
     "lookup_models" "/v1/models" Model
     Models(nothing: ()) -> ModelReport, BY_MODEL, |book| all(&book.model_performance());
 
-    /// Deposit products with the terms that are in force.
+    /// Deposit products with their current terms.
     "lookup_deposit_products" "/v1/deposit-products" Product
     DepositProducts(nothing: ()) -> DepositProductResponse, NEWEST, |book| all(&book.deposit_products());
 
-    /// Loans that somebody should look at: past due, or restructured and watched. The latest payers first, a hundred of each shard.
+    /// Loans that need attention: past due, or restructured and under observation. Most overdue first, at
+    /// most 100 per shard.
     "lookup_loans_to_watch" "/v1/loans-to-watch" Loan
     LoansToWatch(nothing: ()) -> LoanSummary, CONCATENATE, |book| {
         each(&book.loans().to_watch(book.accounts(), LIST_ENTRIES_MAX), |id| book.loans().view(*id, book.accounts()))
     };
 
-    /// Applications that were referred to a person, and not decided since. The newest first, a hundred of each shard.
+    /// Applications that were referred for manual review and are still undecided. Newest first, at most 100
+    /// per shard.
     "lookup_referred" "/v1/referred-decisions" Decision
     ReferredDecisions(nothing: ()) -> DecisionResponse, CONCATENATE, |book| {
         each(&book.decisions().referred(LIST_ENTRIES_MAX), |id| book.decisions().get(*id))
     };
 
-    /// Receivables: what is owed, who holds it, and who held it.
+    /// Receivables with the amount owed and their current and former holders.
     "lookup_receivables" "/v1/receivables/{id}" Receivable
     Receivables(ids: Vec<u128>) -> ReceivableResponse, BY_ID, |book| each(ids, |id| book.receivable(*id));
 
-    /// The receivables that an account owes, holds a part of, or has held one of.
+    /// The receivables of which an account is the debtor, a current holder or a former holder.
     "get_account_receivables" "/v1/accounts/{id}/receivables" Account
     AccountReceivables(account: AccountId) -> ReceivableResponse, CONCATENATE, |book| all(&book.receivables_of(*account));
 }
 
 impl Report {
-    /// From a line that another node sent on.
+    /// Parses a request line forwarded by another node.
     ///
     /// # Errors
-    /// Where the line asks for no report that this release knows.
+    /// Returns an error if the line does not request a report that this release supports.
     pub fn from_line(line: &str) -> Result<Self, FieldError> {
         let json = parse(line).map_err(|error| Path::Root.error(error.to_string()))?;
         let fields = object(&json, &Path::Root)?;
@@ -313,32 +319,33 @@ fn results<T: for<'de> Deserialize<'de>>(replies: &[String]) -> serde_json::Resu
     Ok(all)
 }
 
-/// One answer for each id.
+/// Returns one result for each id.
 fn each<I, V, T: for<'v> From<&'v V>>(ids: &[I], find: impl Fn(&I) -> Option<V>) -> Vec<Option<T>> {
     ids.iter().map(|id| find(id).as_ref().map(T::from)).collect()
 }
 
-/// All that there are.
+/// Converts every value to a result.
 fn all<V, T: for<'v> From<&'v V>>(values: &[V]) -> Vec<Option<T>> {
     values.iter().map(|values| Some(T::from(values))).collect()
 }
 
-/// How the answers of several shards become one.
+/// A strategy for merging the results of several shards.
 struct MergeStrategy {
     join: fn(ShardDocuments) -> serde_json::Result<Vec<Option<String>>>,
-    /// Whether only the shard of the account that is asked for has an answer.
+    /// Whether only the home shard of the requested account has results.
     is_home_shard_only: bool,
 }
 
-/// Each id is on one shard at most.
+/// Merges by position. Each id is on at most one shard.
 const BY_ID: MergeStrategy = MergeStrategy { join: by_id, is_home_shard_only: false };
-/// All that any shard has.
+/// Concatenates the results of all shards.
 const CONCATENATE: MergeStrategy = MergeStrategy { join: concatenate, is_home_shard_only: false };
-/// What the account's own shard has.
+/// Uses only the results of the account's home shard.
 const HOME_SHARD: MergeStrategy = MergeStrategy { join: concatenate, is_home_shard_only: true };
-/// A model's decisions are on the shards of its customers.
+/// Merges by model, because a model's decisions are stored on its customers' shards.
 const BY_MODEL: MergeStrategy = MergeStrategy { join: by_model, is_home_shard_only: false };
-/// Every shard has all products, but for a version that is on its way.
+/// Takes the newest version of each product. Every shard has all products, except for a version that is still
+/// propagating.
 const NEWEST: MergeStrategy = MergeStrategy { join: newest, is_home_shard_only: false };
 
 #[allow(clippy::unnecessary_wraps, reason = "others read what they join")]
@@ -379,13 +386,13 @@ fn newest(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
     Ok(newest.into_values().map(|(_, json)| Some(json)).collect())
 }
 
-/// What is asked with a report: the fields beside `op`.
+/// The parameters of a report: the fields other than `op`.
 trait ReportRequest: Sized {
     const FORM: ReportParameters;
 
     fn read(fields: &[Field]) -> Result<Self, FieldError>;
 
-    /// The same fields as they stand in a line, behind another one.
+    /// Formats the parameters as JSON fields to append after another field of a request line.
     fn to_json_fields(&self) -> String;
 
     fn split(self, _ids_max: usize) -> Vec<Self> {

@@ -1,27 +1,27 @@
-//! What was searched for, and turnover.
+//! Search results and turnover in JSON.
 
 use crate::responses::{ToResponse as _, Date, Minor, responses};
 use crate::reply::{AccountResponse, TransferResponse, to_json};
 use fen_ledger::{Account, FoundTransfers, Total, Turnover, Turnovers};
 
 responses! {
-    /// A page of transfers that were found.
+    /// A page of matching transfers.
     struct TransferPageResponse {
         transfers: Vec<TransferResponse>,
         /// The cursor of the next page
         next: Option<String>,
-        /// Each piece of history that could not be read
+        /// One error for each part of the history that could not be read
         faults: Vec<String>,
     }
 
-    /// A page of accounts that were found.
+    /// A page of matching accounts.
     struct AccountPageResponse {
         accounts: Vec<AccountResponse>,
         /// The cursor of the next page
         next: Option<String>,
     }
 
-    /// What was posted and reserved under one code.
+    /// The posted and reserved totals for one code.
     struct TurnoverRow of |line: &Turnover| {
         date: Option<Date> = line.date.and_then(Date::of),
         ledger: u32,
@@ -35,12 +35,13 @@ responses! {
     /// Turnover by ledger and code.
     struct TurnoversResponse of |found: &Turnovers| {
         lines: Vec<TurnoverRow>,
-        /// Each piece of history that could not be read
+        /// One error for each part of the history that could not be read
         faults: Vec<String>,
     }
 }
 
-/// A page of transfers that were found, the cursor of the next one, and what of history could not be read.
+/// Formats a page of matching transfers, the cursor of the next page, and any errors from reading the
+/// history.
 pub fn transfer_page(found: &FoundTransfers, next: Option<&str>) -> String {
     to_json(&TransferPageResponse {
         transfers: found.transfers.to_response(),
@@ -49,13 +50,13 @@ pub fn transfer_page(found: &FoundTransfers, next: Option<&str>) -> String {
     })
 }
 
-/// A page of accounts that were found, and the cursor of the next one.
+/// Formats a page of matching accounts and the cursor of the next page.
 pub fn account_page(found: &[Account], next: Option<&str>) -> String {
     let accounts = found.iter().map(AccountResponse::from).collect();
     to_json(&AccountPageResponse { accounts, next: next.map(str::to_owned) })
 }
 
-/// Sums and counts by ledger and code, and what of history could not be read.
+/// Formats totals and counts by ledger and code, and any errors from reading the history.
 pub fn turnover(found: &Turnovers) -> String {
     to_json(&TurnoversResponse::from(found))
 }

@@ -1,4 +1,4 @@
-//! Statements of accounts and loans in JSON.
+//! Account and loan statements in JSON.
 
 use crate::responses::{ToResponse as _, Date, Id, responses};
 use crate::reply::{BalancesResponse, TransferResponse, to_json};
@@ -6,16 +6,16 @@ use fen_book::Transfer;
 use fen_ledger::{LoanId, Statement, StatementLine, loan_posting};
 
 responses! {
-    /// An entry of an account.
+    /// An entry on an account.
     struct StatementRow of |line: &StatementLine| {
-        /// Its place in its shard's journal
+        /// The entry's position in its shard's journal
         record: u64 = line.number.get(),
         booked_on: Date,
         value_on: Date,
         transfer: TransferResponse,
-        /// After it
+        /// The balances after the entry
         balances: Option<BalancesResponse> = Some(line.balances.to_response()),
-        /// Who asked for it, and who released it, where that was asked for; null where it was not recorded
+        /// The requester and the approver, present only on request; null if they were not recorded
         asked_by: Option<Option<String>> [default, skip_serializing_if = "Option::is_none"] = None,
     }
 
@@ -29,31 +29,31 @@ responses! {
         lines: Vec<StatementRow>,
         /// The cursor of the next page
         next: Option<String>,
-        /// Each piece of history that could not be read
+        /// One error for each part of the history that could not be read
         faults: Vec<String>,
     }
 
-    /// What an event of a loan posted.
+    /// A posting made by a loan event.
     struct LoanPostingRow {
         event: String,
         transfer: TransferResponse,
-        /// Who asked for it, and who released it, where that was asked for; null where it was not recorded
+        /// The requester and the approver, present only on request; null if they were not recorded
         asked_by: Option<Option<String>> [default, skip_serializing_if = "Option::is_none"],
     }
 
-    /// What one loan's events posted.
+    /// The postings made by the events of one loan.
     struct LoanStatementResponse {
         loan_id: Id,
         lines: Vec<LoanPostingRow>,
     }
 }
 
-/// A page of a statement; `next` is the cursor of the one behind it.
+/// Formats a page of a statement. `next` is the cursor of the following page.
 pub fn statement(statement: &Statement, next: Option<&str>) -> String {
     statement_with_requesters(statement, next, &[])
 }
 
-/// The same with who asked for each line, as far as that is told here.
+/// Formats a page of a statement with the requester of each line, where one is given.
 pub fn statement_with_requesters(statement: &Statement, next: Option<&str>, requesters: &[Option<String>]) -> String {
     let line = |(index, line): (usize, &StatementLine)| StatementRow {
         asked_by: requesters.get(index).cloned(),
@@ -71,12 +71,12 @@ pub fn statement_with_requesters(statement: &Statement, next: Option<&str>, requ
     })
 }
 
-/// What one loan's events posted.
+/// Formats the postings made by the events of one loan.
 pub fn loan_postings(loan: LoanId, postings: &[Transfer]) -> String {
     loan_postings_with_requesters(loan, postings, &[])
 }
 
-/// The same with who asked for each, as far as that is told here.
+/// Formats a loan's postings with the requester of each, where one is given.
 pub fn loan_postings_with_requesters(loan: LoanId, postings: &[Transfer], requesters: &[Option<String>]) -> String {
     let line = |(index, posting): (usize, &Transfer)| LoanPostingRow {
         event: loan_posting(posting).unwrap_or_default().to_owned(),

@@ -1,24 +1,26 @@
-//! ISO 20022's `camt.053`, of any version: elements by their names, whatever stands around them.
+//! Parser for ISO 20022 `camt.053`, any version. Elements are matched by name, regardless of the enclosing
+//! envelope.
 //!
-//! A file may have several documents, one behind the other. An entry without a day is of its statement's last one. A balance of
-//! midnight is that of the day which ends with it, unless the bank writes plain days so.
+//! A file may contain several concatenated documents. An undated entry takes the last day of its statement. A
+//! balance timed at midnight belongs to the day that just ended, unless the bank writes all plain dates as
+//! midnight.
 
 use super::{BankEntry, BankStatement, NotBooked, amount};
 use fen_payments::iso::xml::{Token, Xml};
 use fen_terms::{Currency, Day};
 
-/// A day, or an instant of one as the bank's clock shows it.
+/// A date, or a date and time in the bank's local time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct CamtDateTime {
     day: Day,
-    /// Seconds of the day, where a time stands there.
+    /// Seconds since midnight, if a time is given.
     seconds: Option<i64>,
-    /// Seconds that the clock is ahead of Greenwich.
+    /// UTC offset in seconds.
     offset: Option<i64>,
 }
 
 impl CamtDateTime {
-    /// `2026-03-02`, `2026-03-02+01:00` or `2026-03-02T09:00:00.5+01:00`.
+    /// Parses `2026-03-02`, `2026-03-02+01:00` or `2026-03-02T09:00:00.5+01:00`.
     fn parse(text: &str) -> Option<Self> {
         let day = Day::parse(text.get(..10)?)?;
         let pair = |text: &str, from: usize| text.get(from..from + 2)?.parse::<i64>().ok();
@@ -37,7 +39,7 @@ impl CamtDateTime {
         self.seconds == Some(0)
     }
 
-    /// The day that a clock of this offset shows.
+    /// Returns the date at the given UTC offset.
     fn day_at(self, offset: Option<i64>) -> Day {
         let (Some(seconds), Some(own_offset), Some(target_offset)) = (self.seconds, self.offset, offset) else {
             return self.day;
@@ -46,19 +48,19 @@ impl CamtDateTime {
     }
 }
 
-/// An entry or a balance that is being read.
+/// A partially parsed entry or balance.
 #[derive(Default)]
 struct PartialItem {
     amount: Option<i128>,
     is_debit: bool,
     on: Option<CamtDateTime>,
-    /// Of a balance: `OPBD`, `CLBD`; of an entry: `BOOK`, `PDNG`.
+    /// Balance type (`OPBD`, `CLBD`) or entry status (`BOOK`, `PDNG`).
     code: String,
-    /// Of a balance: `ITBD` where it is that of a page.
+    /// Balance subtype: `ITBD` for the intermediate balance of a page.
     kind: String,
     references: Vec<String>,
     text: Vec<String>,
-    /// Of an entry: the payments behind it.
+    /// The individual payments of an entry.
     parts: Vec<BankEntry>,
 }
 
@@ -67,7 +69,7 @@ impl PartialItem {
         self.amount.map(|amount| if self.is_debit { -amount } else { amount })
     }
 
-    /// The payments of an entry that sums up several.
+    /// Returns the individual payments of a batch entry.
     fn take_parts(&mut self, amount: i128) -> Vec<BankEntry> {
         let parts = std::mem::take(&mut self.parts);
         let sum = parts.iter().try_fold(0_i128, |sum, part| sum.checked_add(part.amount));
@@ -75,27 +77,27 @@ impl PartialItem {
     }
 }
 
-/// A statement that is being read: days are known when all of it was.
+/// A partially parsed statement. Dates are resolved once all of it has been read.
 #[derive(Default)]
 struct CamtStatement {
     statement: BankStatement,
     entries: Vec<(Option<CamtDateTime>, Option<NotBooked>, BankEntry)>,
     opening: Option<(Option<CamtDateTime>, i128)>,
     closing: Option<(Option<CamtDateTime>, i128)>,
-    /// When it was made, and the end of the time that it tells of.
+    /// Creation time, and the end of the reporting period.
     created_at: Option<CamtDateTime>,
     period_end: Option<CamtDateTime>,
     is_interim: bool,
 }
 
 impl CamtStatement {
-    /// The last day of a statement.
+    /// Returns the last day that the statement covers.
     fn last_day(&self, offset: Option<i64>) -> Option<Day> {
         let closing = self.closing.and_then(|(on, _)| on);
         let Some(closing) = closing else {
             return self.period_end.or(self.created_at).map(|date_time| date_time.day_at(offset));
         };
-        // A bank that writes days as instants writes all of them so.
+        // A bank that writes dates as midnight timestamps does so for all of them.
         let mut times =
             self.entries.iter().filter_map(|(on, ..)| *on).filter(|on| on.seconds.is_some()).peekable();
         let uses_midnight_dates = times.peek().is_some() && times.all(CamtDateTime::is_midnight);
@@ -134,7 +136,7 @@ impl CamtStatement {
     }
 }
 
-/// The documents of a file; whatever envelope stands around them is passed over.
+/// Splits a file into its documents, skipping any envelope.
 fn documents(text: &str) -> Vec<&str> {
     let mut documents = Vec::new();
     let mut rest = text;
@@ -145,7 +147,7 @@ fn documents(text: &str) -> Vec<&str> {
     documents
 }
 
-/// Where the next element `Document` begins and ends, with whatever prefix.
+/// Returns the start and end offsets of the next `Document` element, with any namespace prefix.
 fn document(text: &str) -> Option<(usize, usize)> {
     let tag = |from: usize, is_end: bool| {
         text[from..].match_indices("Document").map(|(index, _)| from + index).find_map(|index| {
@@ -231,7 +233,7 @@ fn read_document(text: &str, statements: &mut Vec<BankStatement>) -> Result<(), 
     }
 }
 
-/// Takes an element of one payment behind an entry, which is said of the entry as well.
+/// Handles an element of one payment within an entry. Its references and text are also added to the entry.
 fn handle_payment_element(
     account_currency: Option<Currency>,
     entry: &mut PartialItem,
@@ -270,7 +272,7 @@ fn handle_payment_element(
     Ok(())
 }
 
-/// Takes an element that closes, with its text and currency.
+/// Handles a closing element, given its text and currency.
 fn handle_element(
     current: &mut CamtStatement,
     item: &mut PartialItem,

@@ -1,35 +1,37 @@
-//! SWIFT's MT940, as banks write it: fields that begin with `:TAG:`, in lines.
+//! Parser for SWIFT MT940 as banks produce it in practice: line-based fields that start with `:TAG:`.
 //!
-//! What stands around the messages (headers, separators, control characters, a line `:940:`) is passed over. A text goes on in the next
-//! line, and may break in the middle of a time of the day: what looks like a field there is one only where such a field can follow.
-//! An entry without a booking day, or with one that no calendar has, is booked on its value date.
+//! Anything around the messages (headers, separators, control characters, a `:940:` line) is skipped. Free
+//! text continues on the next line and may wrap in the middle of a time of day, so text that looks like a tag
+//! starts a field only where that field is allowed. An entry with a missing or invalid booking date is booked
+//! on its value date.
 
 use super::{BankEntry, BankStatement, NotBooked, amount};
 use fen_terms::day::days_in_month;
 use fen_terms::{Currency, Day};
 
-/// Fields that can follow a text: no minute of a time has such a number, or they have a letter.
+/// Tags that may follow free text. Each contains a letter or is a number that cannot be the minutes of a
+/// time.
 const TAGS_AFTER_TEXT: [&str; 13] =
     ["61", "86", "60F", "60M", "62F", "62M", "64", "65", "90C", "90D", "NS", "940", "942"];
 
-/// Fields before the first entry of a statement.
+/// Tags that precede a statement's first entry.
 const HEADER_TAGS: [&str; 9] = ["20", "21", "25", "25P", "28", "28C", "13", "13D", "34F"];
 
-/// A field with the line on which it begins.
+/// A field and the line on which it starts.
 struct SwiftField<'t> {
     line: usize,
     tag: &'t str,
     value: String,
 }
 
-/// Whether a text has MT940's fields.
+/// Returns whether the text contains MT940 fields.
 pub(super) fn is_message(text: &str) -> bool {
     text.lines()
         .flat_map(|line| line.split('\r'))
         .any(|line| tag(content(line)).is_some_and(|(tag, _)| tag == "20" || tag == "60F"))
 }
 
-/// A line without what stands around the message: control characters, and `{1:...}{4:` before it.
+/// Strips the envelope from a line: control characters and a leading `{1:...}{4:`.
 fn content(line: &str) -> &str {
     let line = line.trim_matches(|ch: char| ch.is_control() || ch == '\u{feff}');
     if line.starts_with('{') { line.rsplit_once("{4:").map_or("", |(_, rest)| rest) } else { line }
@@ -40,11 +42,11 @@ fn tag(line: &str) -> Option<(&str, &str)> {
     (TAGS_AFTER_TEXT.contains(&tag) || HEADER_TAGS.contains(&tag)).then_some((tag, value))
 }
 
-/// The fields of all messages.
+/// Splits the text into the fields of all its messages.
 fn fields(text: &str) -> Vec<SwiftField<'_>> {
     let lines: Vec<&str> = text.lines().flat_map(|line| line.split('\r')).map(content).collect();
     let mut fields: Vec<SwiftField<'_>> = Vec::new();
-    // What the field before is, as long as a text of it may go on.
+    // The tag of the previous field, while its text may still continue.
     let mut open_tag: Option<&str> = None;
     for (index, line) in lines.iter().enumerate() {
         let is_text = matches!(open_tag, Some("61" | "86" | "NS"));
@@ -67,20 +69,21 @@ fn fields(text: &str) -> Vec<SwiftField<'_>> {
     fields
 }
 
-/// An entry whose day may be that of its statement.
+/// An entry with an optional date, which defaults to the statement's.
 type DatedEntry = (Option<Day>, BankEntry);
 
-/// A message that is being read.
+/// A partially parsed message.
 #[derive(Default)]
 struct SwiftMessage {
     statement: BankStatement,
     entries: Vec<(bool, DatedEntry)>,
-    /// Whether it says when it was made, or from which amount on it tells entries, as interim reports do.
+    /// Whether the message has a creation time or a floor limit, as interim reports do.
     has_interim_fields: bool,
 }
 
 impl SwiftMessage {
-    /// The statement, once all of it was read; nothing where the message has none.
+    /// Builds the statement after the last field has been read. Returns `None` if the message contains no
+    /// statement.
     fn finish(self) -> Result<Option<BankStatement>, String> {
         let Self { mut statement, entries, has_interim_fields } = self;
         let is_interim = has_interim_fields && statement.opening.is_none() && statement.closing.is_none();
@@ -112,7 +115,7 @@ impl SwiftMessage {
             "60F" | "60M" => {
                 let (currency, day, balance) = balance(value)?;
                 statement.currency = currency;
-                // A new account may have no day before its first one.
+                // The first opening balance of a new account may have no date.
                 statement.opening = Some((day.unwrap_or(Day::MIN), balance));
             }
             "61" => self.entries.push(entry(value, statement.currency)?),
@@ -158,21 +161,22 @@ pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, String> {
     Ok(statements)
 }
 
-/// The day of `YYMMDD`; German banks count interest by months of 30 days, and 30 February is the last of the month.
+/// Parses `YYMMDD`. German banks calculate interest on 30-day months, so 30 February means the last day of
+/// the month.
 fn day(text: &str) -> Option<Day> {
     let part = |from: usize| text.get(from..from + 2)?.parse::<u32>().ok();
     let year = i32::try_from(part(0)?).ok()?;
-    // As SWIFT reads two digits of a year.
+    // SWIFT's rule for two-digit years.
     clamped_date(if year < 80 { 2_000 + year } else { 1_900 + year }, part(2)?, part(4)?)
 }
 
-/// A day of a month, or the month's last where it has not so many.
+/// Builds a date, clamping the day to the length of the month.
 fn clamped_date(year: i32, month: u32, day: u32) -> Option<Day> {
     let is_day = (1..=12).contains(&month) && (1..=31).contains(&day);
     is_day.then(|| Day::from_ymd(year, month, day.min(days_in_month(year, month)))).flatten()
 }
 
-/// `C260302EUR1234,56`.
+/// Parses a balance such as `C260302EUR1234,56`.
 fn balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), String> {
     let value = value.lines().next().unwrap_or_default().trim();
     let parse = || {
@@ -185,7 +189,7 @@ fn balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), String>
         let code =
             rest.get(..3).filter(|code| code.bytes().all(|ch| ch.is_ascii_uppercase()));
         let currency = code.map(Currency::from_code);
-        // Letters that are no currency: an old one, or the file is damaged.
+        // Unknown currency code: the currency is obsolete or the file is corrupt.
         if currency == Some(None) {
             return None;
         }
@@ -201,11 +205,12 @@ fn balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), String>
     Ok((currency, day, sign * amount(amount_text, currency)?))
 }
 
-/// `2603020302DR1000,00NTRFREFERENCE//BANK'S REFERENCE`, and a line of details. Says whether it is booked, and on what day.
+/// Parses `2603020302DR1000,00NTRFREFERENCE//BANK'S REFERENCE` and a line of details. Also returns whether
+/// the entry is booked, and its date.
 fn entry(value: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), String> {
     let (first, details) = value.split_once('\n').unwrap_or((value, ""));
     let parsed = entry_line(first, currency);
-    // Some programs break a line wherever it is full.
+    // Some programs wrap a full line at any position.
     let parsed = parsed.or_else(|error| {
         let (second, details) = details.split_once('\n').unwrap_or((details, ""));
         entry_line(&format!("{first}{second}"), currency)
@@ -226,7 +231,7 @@ fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntr
     let booked = rest.get(..4).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()));
     let rest = booked.map_or(rest, |_| &rest[4..]).trim_start();
     let booked_on = booked.and_then(|digits| nearest_booking_date(value_date?, digits)).or(value_date);
-    // A reversed credit takes money away again; an expected one has not come yet.
+    // A reversed credit is a debit. An expected credit has not arrived yet.
     let marks = [
         ("RC", -1, true),
         ("RD", 1, true),
@@ -238,7 +243,7 @@ fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntr
     let found = marks.into_iter().find(|(mark, ..)| rest.starts_with(mark));
     let (mark, sign, is_booked) = found.ok_or_else(invalid)?;
     let rest = &rest[mark.len()..];
-    // The third letter of the currency may stand before the amount.
+    // The third letter of the currency code may precede the amount.
     let rest = rest.strip_prefix(|ch: char| ch.is_ascii_uppercase()).unwrap_or(rest).trim_start();
     let is_amount_char = |(index, sign): (usize, char)| {
         sign.is_ascii_digit() || matches!(sign, ',' | '.') || index == 0 && sign == '-'
@@ -259,7 +264,8 @@ fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntr
     Ok((is_booked, (booked_on, entry)))
 }
 
-/// What stands with an entry, and the references in it. German banks part it: `166?00CREDIT?20EREF+4711?21SVWZ+Invoice?32NAME`.
+/// Extracts an entry's narrative and the references in it. German banks use subfields:
+/// `166?00CREDIT?20EREF+4711?21SVWZ+Invoice?32NAME`.
 fn details(text: &str) -> (String, Vec<String>) {
     let has_subfields = text.get(3..4) == Some("?") && text.bytes().take(3).all(|digit| digit.is_ascii_digit());
     if !has_subfields {
@@ -278,7 +284,7 @@ fn details(text: &str) -> (String, Vec<String>) {
     }
     let reference = |keyword: &str| {
         let (_, rest) = purpose.split_once(keyword)?;
-        // Up to the next word of four letters and a plus.
+        // The value ends at the next keyword: four letters and a plus sign.
         let mut keyword_starts = rest.match_indices('+').filter_map(|(plus, _)| plus.checked_sub(4));
         let end = keyword_starts.find(|from| {
             rest.get(*from..from + 4)
@@ -291,14 +297,14 @@ fn details(text: &str) -> (String, Vec<String>) {
     (text_parts.join(" "), references)
 }
 
-/// A reference, if it is one.
+/// Returns the reference unless it is empty or a placeholder.
 fn parse_reference(reference: &str) -> Option<String> {
     let reference = reference.trim();
     (!reference.is_empty() && reference != "NOTPROVIDED" && reference != "NONREF")
         .then(|| reference.to_owned())
 }
 
-/// The day of `MMDD` that lies nearest to a value date: its year is not written.
+/// Resolves `MMDD`, which has no year, to the date nearest to the value date.
 fn nearest_booking_date(value_date: Day, digits: &str) -> Option<Day> {
     let (year, _, _) = value_date.ymd();
     let (month, day) = (digits.get(..2)?.parse().ok()?, digits.get(2..)?.parse().ok()?);

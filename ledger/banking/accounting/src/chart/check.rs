@@ -1,4 +1,4 @@
-//! What is wrong with a chart by itself, and what of the books has no place in it.
+//! Validates a chart: internal inconsistencies, and ledger balances that it does not map.
 
 use super::{AccountKind, Chart, ChartAccount};
 use crate::balances::{BalanceSource, SourceBalance};
@@ -8,19 +8,19 @@ use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::loan::control::product_bits;
 use std::collections::BTreeMap;
 
-/// Something in the books that has no place in the chart.
+/// A balance source in the ledger that the chart does not map.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UnmappedSource {
-    /// What it is.
+    /// The unmapped source.
     pub source: BalanceSource,
-    /// How many accounts it is.
+    /// Number of accounts affected.
     pub accounts: u64,
-    /// What these come to, in all ledgers.
+    /// Their total across all ledgers.
     pub sum: DebitsAndCredits,
 }
 
 impl UnmappedSource {
-    /// What it is, in words.
+    /// Describes the source.
     pub fn description(&self) -> String {
         match self.source {
             BalanceSource::Code(code) => format!("code {code}"),
@@ -31,7 +31,7 @@ impl UnmappedSource {
         }
     }
 
-    /// What it probably is.
+    /// Guesses the account kind.
     fn kind(&self) -> AccountKind {
         match self.source {
             BalanceSource::Loans { role, .. } => AccountKind::for_role(role),
@@ -41,7 +41,7 @@ impl UnmappedSource {
         }
     }
 
-    /// The lines of TOML that give it a place.
+    /// Returns a TOML snippet that would map the source.
     pub fn remedy(&self) -> String {
         let key = match self.source {
             BalanceSource::Code(code) => format!("codes = [{code}]"),
@@ -52,7 +52,7 @@ impl UnmappedSource {
 }
 
 impl Chart {
-    /// What is in the books and has no place, by what places it.
+    /// Returns the ledger balances that the chart does not map, grouped by source.
     pub fn missing(&self, balances: &[SourceBalance]) -> Vec<UnmappedSource> {
         let mut missing: BTreeMap<BalanceSource, UnmappedSource> = BTreeMap::new();
         for balances in balances.iter().filter(|balances| self.index_of(balances.source).is_none()) {
@@ -64,8 +64,8 @@ impl Chart {
         missing.into_values().collect()
     }
 
-    /// Codes of the chart that no account in the books has: nothing is wrong with that, or a figure is mistyped. The general
-    /// ledger's own are not told.
+    /// Returns the chart's codes that no ledger account uses, which is either harmless or a typo. Omits the
+    /// general ledger's internal codes.
     pub fn unused(&self, balances: &[SourceBalance]) -> Vec<u16> {
         let is_used = |code: &u16| balances.iter().any(|balances| balances.source == BalanceSource::Code(*code));
         let is_internal =
@@ -73,7 +73,7 @@ impl Chart {
         self.codes.keys().filter(|code| !is_used(code) && !is_internal(code)).copied().collect()
     }
 
-    /// Products of the chart that are not among those of the books, with their lines.
+    /// Returns a message with the line number for each product in the chart that the ledger does not have.
     pub fn unknown_products(&self, ledger_products: &[u64]) -> Vec<String> {
         let mut unknown = Vec::new();
         for account in &self.accounts {
@@ -85,7 +85,7 @@ impl Chart {
         unknown
     }
 
-    /// What contradicts itself.
+    /// Returns the chart's internal inconsistencies.
     pub(super) fn inconsistencies(&self) -> Vec<String> {
         let mut errors = Vec::new();
         let mut known: BTreeMap<&str, &ChartAccount> = BTreeMap::new();
@@ -112,7 +112,7 @@ impl Chart {
         errors
     }
 
-    /// What is wrong with a number that is stated above the accounts.
+    /// Validates an account number in the chart's top-level settings.
     fn check_setting(&self, key: &str, number: &str, is_retained_earnings: bool) -> Option<String> {
         let Some((_, account)) = self.with_number(number).next() else {
             return Some(format!(
@@ -130,7 +130,7 @@ impl Chart {
     }
 }
 
-/// What contradicts itself within one account.
+/// Returns the inconsistencies within one account.
 fn account_inconsistencies(account: &ChartAccount) -> impl Iterator<Item = String> + '_ {
     let ChartAccount { number, name, kind, .. } = account;
     let is_nameless = number.is_empty() || name.is_empty();

@@ -1,4 +1,4 @@
-//! A chart's file: TOML as people write it, or CSV as spreadsheets save it.
+//! Parses a chart file: handwritten TOML, or CSV exported from a spreadsheet.
 
 use super::{AccountKind, Chart, ChartAccount};
 use fen_book::loan::control::Role;
@@ -42,7 +42,7 @@ struct RawAccount {
     overdrawn: Option<String>,
 }
 
-/// An id, as a number or a text.
+/// An id, given as a number or a string.
 #[derive(Deserialize)]
 #[serde(untagged)]
 enum Id {
@@ -50,16 +50,16 @@ enum Id {
     Text(String),
 }
 
-/// The columns of a chart as CSV.
+/// The columns of a CSV chart.
 const COLUMNS: [&str; 8] = ["number", "name", "kind", "branch", "codes", "roles", "products", "overdrawn"];
 
-/// The kind of a row that states what stands above the accounts in TOML.
+/// The `kind` of a CSV row that holds one of the top-level TOML settings.
 const SETTING: &str = "setting";
 
-/// Roles that several control accounts share: what each funder is owed.
+/// The role name shared by the control accounts for amounts payable to each funder.
 const FUNDERS: &str = "funder_payable";
 
-/// What a chart states of itself.
+/// A chart's top-level settings.
 struct ChartHeader {
     name: String,
     currency: String,
@@ -69,10 +69,10 @@ struct ChartHeader {
 }
 
 impl Chart {
-    /// Reads a chart in TOML.
+    /// Parses a TOML chart.
     ///
     /// # Errors
-    /// Every fault of the file, each with its line and what to do.
+    /// Returns all errors in the file, each with its line number and a remedy.
     pub fn parse(text: &str) -> Result<Self, Vec<String>> {
         let file: File = from_toml(text).map_err(|message| vec![message])?;
         let (mut accounts, mut errors) = (Vec::new(), Vec::new());
@@ -111,11 +111,12 @@ impl Chart {
         Self::build(header, accounts, errors)
     }
 
-    /// Reads a chart as a table with the columns `number, name, kind, branch, codes, roles, products, overdrawn`; several values in a cell
-    /// are separated by spaces. What TOML states above the accounts are rows of the kind `setting`: `currency,CNY,setting`.
+    /// Parses a CSV chart with the columns `number, name, kind, branch, codes, roles, products, overdrawn`.
+    /// Multiple values in a cell are separated by spaces. The top-level TOML settings are rows of kind
+    /// `setting`, such as `currency,CNY,setting`.
     ///
     /// # Errors
-    /// As [`Chart::parse`].
+    /// Same as [`Chart::parse`].
     pub fn parse_csv(name: &str, bytes: &[u8]) -> Result<Self, Vec<String>> {
         let single_error = |message: String| vec![message];
         let columns = COLUMNS.map(str::to_owned).to_vec();
@@ -182,7 +183,7 @@ impl Chart {
     }
 }
 
-/// An account from the cells of its row.
+/// Parses an account from the cells of its row.
 fn account(cells: [&str; COLUMNS.len()], line: usize, errors: &mut Vec<String>) -> Option<ChartAccount> {
     let [number, name, kind, branch, codes, roles_cell, products, overdrawn] = cells;
     let Some(kind) = AccountKind::ALL.into_iter().find(|known| same_name(known.name(), kind)) else {
@@ -191,7 +192,7 @@ fn account(cells: [&str; COLUMNS.len()], line: usize, errors: &mut Vec<String>) 
         return None;
     };
     let mut parse_ids = |text: &str, label: &str| {
-        // A cell with one number is a number to a spreadsheet, which writes 1001.0 or 1,001.
+        // Spreadsheets treat a cell with a single number as numeric and export it as 1001.0 or 1,001.
         let number = |token: &str| values::id(&plain_number(token).map_or(token.into(), |(digits, _)| digits));
         let ids: Option<Vec<u128>> = text.split_whitespace().map(number).collect();
         ids.unwrap_or_else(|| {

@@ -1,28 +1,29 @@
-//! What the cells of a column say about each other: whether `04/11/2026` is in April or in November, and whether a spreadsheet has rounded
-//! the column's numbers.
+//! Infers how to read a cell from the rest of its column: whether `04/11/2026` is in April or November, and
+//! whether a spreadsheet has rounded the column's numbers.
 
 use crate::values::excerpt;
 use crate::reason::{FileError, ItemError, Reason};
 use crate::rows::{FIELDS, YearLastDate, year_last_date};
 use crate::rules::DateOrder;
 
-/// Spreadsheets keep so many digits of a number and write zeros for the rest.
+/// The number of significant digits that spreadsheets keep. They replace the rest with zeros.
 const SPREADSHEET_DIGITS: usize = 15;
 
-/// Fields that are numbers of accounts, loans and products, by their places.
+/// The indices of the fields that hold account, loan and product numbers.
 const NUMBER_FIELDS: std::ops::RangeInclusive<usize> = 3..=6;
 
-/// Fields that are days, by their places.
+/// The indices of the date fields.
 const DATE_FIELDS: [usize; 2] = [9, 13];
 
-/// What the rows that were read so far say of their columns.
+/// Column properties inferred from the rows read so far.
 #[derive(Clone, Copy, Default, Debug)]
 pub(super) struct ColumnHints {
-    /// Which comes first in days with slashes, as the rules state it or a day shows that has one reading.
+    /// The order of day and month in dates with slashes, as set by the rules or inferred from an unambiguous
+    /// date.
     order: Option<DateOrder>,
     is_configured: bool,
     has_both_orders: bool,
-    /// For each field whether a number was seen that no spreadsheet has rounded.
+    /// For each field, whether a number was seen that a spreadsheet has not rounded.
     is_exact: [bool; FIELDS.len()],
 }
 
@@ -31,7 +32,7 @@ impl ColumnHints {
         Self { order, is_configured: order.is_some(), ..Self::default() }
     }
 
-    /// Takes a row into account.
+    /// Updates the inferred properties from a row.
     pub(super) fn observe(&mut self, cells: &[String; FIELDS.len()]) {
         for index in NUMBER_FIELDS {
             self.is_exact[index] |= is_rounded(&cells[index]) == Some(false);
@@ -43,12 +44,12 @@ impl ColumnHints {
         }
     }
 
-    /// Which of day and month comes first, where that is sure.
+    /// Returns the order of day and month, if it is certain.
     pub(super) fn order(&self) -> Option<DateOrder> {
         self.order.filter(|_| !self.has_both_orders)
     }
 
-    /// Why a row cannot be read without a rule that says which of day and month comes first.
+    /// Returns an error if the row has an ambiguous date that needs a rule for the order of day and month.
     pub(super) fn ambiguous_date_error(&self, cells: &[String; FIELDS.len()], line: u64) -> Option<FileError> {
         if self.order().is_some() {
             return None;
@@ -66,7 +67,8 @@ impl ColumnHints {
         ))
     }
 
-    /// What is wrong with a row whose numbers a spreadsheet has rounded: nobody knows whose they were.
+    /// Returns an error if a spreadsheet has rounded one of the row's numbers, so that the original cannot be
+    /// identified.
     pub(super) fn rounded_number_error(&self, cells: &[String; FIELDS.len()]) -> Option<ItemError> {
         let looks_rounded = |index: &usize| !self.is_exact[*index] && is_rounded(&cells[*index]) == Some(true);
         let number = &cells[NUMBER_FIELDS.into_iter().find(looks_rounded)?];
@@ -80,14 +82,15 @@ impl ColumnHints {
     }
 }
 
-/// Whether a long number has nothing but zeros where a spreadsheet keeps no digits; `None` for what is no long number.
+/// Returns whether a long number has only zeros beyond the digits that a spreadsheet keeps. Returns `None` if
+/// the cell is not a long number.
 fn is_rounded(cell: &str) -> Option<bool> {
     let digits = cell.strip_suffix(".0").unwrap_or(cell).as_bytes();
     let is_long = digits.len() > SPREADSHEET_DIGITS && digits.iter().all(u8::is_ascii_digit);
     is_long.then(|| digits[SPREADSHEET_DIGITS..].iter().all(|digit| *digit == b'0'))
 }
 
-/// The text of a cell that is written as a formula, so that spreadsheets leave it as it is: `="001017"`.
+/// Unwraps a cell that is written as a formula to stop spreadsheets from changing it: `="001017"`.
 pub(crate) fn unquoted(cell: &str) -> &str {
     let text = cell.strip_prefix("=\"").and_then(|rest| rest.strip_suffix('"'));
     text.filter(|text| !text.contains('"')).map_or(cell, str::trim)

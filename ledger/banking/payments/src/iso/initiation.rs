@@ -1,14 +1,14 @@
-//! `pain.001` and `pain.008` as a stream of a head, blocks and items.
+//! Streaming parser that reads `pain.001` and `pain.008` as a header, blocks and items.
 //!
-//! What Fen reads beyond accounts and amounts: a purpose or category purpose `LOAN` is a disbursement and `LOAR` a
-//! repayment; the creditor's reference (`RmtInf/Strd/CdtrRefInf/Ref`) names the loan; the local instrument
-//! (`PmtTpInf/LclInstrm/Prtry`) its product; and `RmtInf/Strd/AddtlRmtInf` what a new loan states, as in
-//! `periods=12 annual_rate=7.2`. A group header with the authorisation `ALL-OR-NOTHING` asks to be taken as a whole.
+//! Besides accounts and amounts, Fen reads the following. A purpose or category purpose of `LOAN` is a
+//! disbursement and `LOAR` a repayment. The creditor's reference (`RmtInf/Strd/CdtrRefInf/Ref`) identifies
+//! the loan, the local instrument (`PmtTpInf/LclInstrm/Prtry`) its product, and `RmtInf/Strd/AddtlRmtInf` the
+//! terms of a new loan, as in `periods=12 annual_rate=7.2`. A group header with the authorisation
+//! `ALL-OR-NOTHING` requests atomic execution.
 //!
-//! Accounts are IBANs, or ids of the bank's own (`Othr/Id`) as numbers, `0x` hexadecimal or, with a namespace in the
-//! rules, as names.
-//! **Limits.** Those of the XML reader. What is wrong with one item is in the item; what breaks the schema refuses
-//! the file.
+//! Accounts are IBANs or the bank's own ids (`Othr/Id`), written in decimal, in `0x` hexadecimal or, if the
+//! rules define a namespace, as names. **Limits.** Those of the XML reader. An error in one item is recorded
+//! on that item; a schema violation rejects the file.
 
 use super::schema::{SchemaVersion, CREDIT_TRANSFER, DIRECT_DEBIT, ElementLevel, ContentModel, Tag};
 use super::xml::{Token, Fragment, Xml};
@@ -20,21 +20,21 @@ use fen_book::batches::Acceptance;
 use fen_terms::{Currency, Day};
 use std::io::Read;
 
-/// The proprietary authorisation that asks for all items or none.
+/// The proprietary authorisation that requests all-or-nothing execution.
 const ALL_OR_NOTHING: &str = "ALL-OR-NOTHING";
 
 const NAMESPACE: &str = "urn:iso:std:iso:20022:tech:xsd:";
 
-/// The longest name that is kept, in characters.
+/// The maximum length of a stored name, in characters.
 const TEXT_MAX: usize = 140;
 
-/// Lines of a payment's remittance text that are kept.
+/// The maximum number of remittance lines stored per payment.
 const LINES_MAX: usize = 64;
 
-/// Items stand in a block, in a message, in the root.
+/// The nesting depth of items: root, message, block.
 const ITEM_DEPTH: usize = 3;
 
-/// What a block says of its items.
+/// Block-level values that apply to all items of the block.
 #[derive(Clone, Default, PartialEq, Debug)]
 struct BlockDefaults {
     account: Option<Result<u128, ItemError>>,
@@ -44,7 +44,7 @@ struct BlockDefaults {
     error: Option<ItemError>,
 }
 
-/// What an item says of itself.
+/// The item's own values, collected while it is parsed.
 #[derive(Default)]
 struct ItemDraft {
     item: Item,
@@ -53,11 +53,11 @@ struct ItemDraft {
     product: Option<Result<u128, ItemError>>,
     loan_terms: [String; 4],
     texts: Texts,
-    /// What the amount's currency is, or why it is none.
+    /// The amount's currency, or the error if it is invalid.
     currency: Option<Result<Currency, ItemError>>,
 }
 
-/// Where a reader is between two items: all that the next one is read with.
+/// The parser state between two items: everything needed to parse the next one.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) struct ResumeState {
     format: Format,
@@ -68,33 +68,33 @@ pub(super) struct ResumeState {
     block_defaults: BlockDefaults,
 }
 
-/// See the module's words.
+/// A parser for `pain.001` and `pain.008`. See the module documentation.
 pub struct InitiationFile<'a, R> {
     xml: Xml<R>,
     rules: &'a Rules,
     format: Format,
     levels: Vec<ElementLevel>,
-    /// The prefix of the message's namespace, with its colon.
+    /// The namespace prefix of the message, including its colon.
     prefix: String,
-    /// The full names of the root, the message and its last block.
+    /// The qualified names of the root, the message and its last block.
     names: Vec<String>,
-    /// Whose parts are being read: an account, a purpose, a party.
+    /// The element whose children are being read: an account, a purpose or a party.
     owner: Tag,
     header: Option<Box<FileHeader>>,
     block: Block,
     block_defaults: BlockDefaults,
     draft: Option<ItemDraft>,
-    /// A block that is not told yet, because its own parts are still being read.
+    /// Whether the current block has not been emitted yet because its own fields are still being read.
     is_block_pending: bool,
     is_in_block: bool,
     items: u64,
 }
 
 impl<'a, R: Read> InitiationFile<'a, R> {
-    /// Reads the root, which tells message and version.
+    /// Reads the root element, which identifies the message type and version.
     ///
     /// # Errors
-    /// Where the file is no XML, or another message than this release knows.
+    /// Returns an error if the file is not XML or this release does not support its message type.
     pub fn open(file: R, rules: &'a Rules) -> Result<Self, FileError> {
         let mut xml = Xml::new(file);
         if xml.next()? != Token::Open {
@@ -142,7 +142,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         })
     }
 
-    /// Where it is, if that is between two items and at the end of the bytes that it was given.
+    /// Returns the parser state if the parser is between two items and has consumed all of its input.
     pub(super) fn resume_state(&self) -> Option<ResumeState> {
         let is_between_items = self.xml.has_ended()
             && self.xml.text().trim().is_empty()
@@ -255,7 +255,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         Ok(None)
     }
 
-    /// The name of the debtor or the creditor that is being read: what stands in a party is not checked, only taken.
+    /// Records the name of the current debtor or creditor. The contents of a party are not validated.
     fn name(&mut self) {
         let name: String = self.xml.text().trim().chars().take(TEXT_MAX).collect();
         let is_debtor = matches!(self.levels.last(), Some(ElementLevel { tag: Tag::Debtor, .. }));
@@ -266,7 +266,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         }
     }
 
-    /// The text of the element that closes. Schemas trim the blanks of dates and numbers, and so does this.
+    /// Returns the text of the closing element, trimmed as the schemas trim dates and numbers.
     fn text_buffer(&self) -> String {
         self.xml.text().trim().to_owned()
     }
@@ -375,7 +375,8 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             }
             Tag::Code if matches!(self.owner, Tag::Purpose | Tag::CategoryPurpose) => self.purpose(text),
             Tag::Proprietary if self.owner == Tag::LocalInstrument => {
-                // Community instruments such as CORE are no products; a loan that needs one says so.
+                // Community instruments such as CORE are not products, so the error is reported only for a
+                // loan that needs a product.
                 let product = self.rules.id(text).ok_or_else(|| {
                     ItemError::new(Reason::Narrative, format!("'{}' is not a product's id", excerpt(text)))
                 });
@@ -393,7 +394,8 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         }
     }
 
-    /// A purpose of the item counts before its category purpose, and both before the block's.
+    /// Records a purpose. The item's purpose takes precedence over its category purpose, and both over the
+    /// block's.
     fn purpose(&mut self, text: &str) {
         let is_loan = matches!(text, "LOAN" | "LOAR");
         let target = match &mut self.draft {
@@ -439,7 +441,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         self.header.get_or_insert_default()
     }
 
-    /// The item as its own words and its block's make it.
+    /// Builds the item from its own values and those of its block.
     fn finish(&self, draft: ItemDraft) -> Item {
         let ItemDraft { mut item, account, purpose, product, loan_terms, mut texts, .. } = draft;
         if let Some(error) = &self.block_defaults.error {
@@ -453,7 +455,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             _ => Operation::Transfer,
         };
         if item.operation != Operation::Transfer {
-            // There it names the loan.
+            // For loan operations the reference identifies the loan.
             texts.reference.clear();
         }
         item.texts = Some(Box::new(texts)).filter(|texts| **texts != Texts::default());
@@ -464,7 +466,8 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             Format::CreditTransfer(_) => (block_account, item_account),
             Format::DirectDebit(_) | Format::Csv | Format::Ndjson => (item_account, block_account),
         };
-        // A disbursement comes out of its product and a repayment goes there, whatever account stands beside.
+        // A disbursement is paid from its product and a repayment is paid to it, whichever account is given
+        // for that side.
         for (side, target, is_needed) in [
             (debit, &mut item.debit, item.operation != Operation::Disburse),
             (credit, &mut item.credit, item.operation != Operation::Repay),
@@ -493,7 +496,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
 }
 
 impl<'a, R: Read> InitiationFile<'a, Fragment<R>> {
-    /// Reads on between two items, where so many were read, at byte `at` of the file.
+    /// Resumes parsing between two items, at byte `offset` of the file, after `items` items.
     pub(super) fn resume(
         (file, offset): (R, u64),
         rules: &'a Rules,
@@ -551,7 +554,7 @@ impl ItemDraft {
     }
 }
 
-/// A date as schemas have it: with or without a zone, which does not change the day.
+/// Parses an XML Schema date. An optional time zone is accepted and does not change the day.
 fn parse_date(text: &str) -> Option<Day> {
     let (day, zone) = text.split_at_checked(10)?;
     let is_zone = matches!(zone, "" | "Z") || zone.strip_prefix(['+', '-']).is_some_and(is_offset);
@@ -562,7 +565,8 @@ fn is_offset(text: &str) -> bool {
     is_clock_time(text, &[13, 59]) || text == "14:00"
 }
 
-/// Whether a text is an instant as schemas have it: `2026-12-18T08:00:00`, with or without fractions and a zone.
+/// Returns whether `text` is an XML Schema date and time such as `2026-12-18T08:00:00`, with optional
+/// fractional seconds and time zone.
 fn is_date_time(text: &str) -> bool {
     let Some((day, time)) = text.split_once('T') else { return false };
     let (time, zone) = time.split_at(time.find(['Z', '+', '-']).unwrap_or(time.len()));
@@ -572,7 +576,7 @@ fn is_date_time(text: &str) -> bool {
     Day::parse(day).is_some() && is_clock_time(time, &[23, 59, 59]) && is_fraction && is_zone
 }
 
-/// Pairs of digits with colons between, none above its highest.
+/// Returns whether `text` consists of colon-separated pairs of digits, none above its limit in `limits`.
 fn is_clock_time(text: &str, limits: &[u8]) -> bool {
     let is_pair = |pair: &str| pair.len() == 2 && pair.bytes().all(|byte| byte.is_ascii_digit());
     let fits =

@@ -1,8 +1,8 @@
-//! ISO 20022 messages: what comes in (`pain.001`, `pain.008`), read as a stream within limits, and what goes out
+//! ISO 20022 messages: inbound (`pain.001`, `pain.008`), parsed as a stream within limits, and outbound
 //! (`pain.002`, `camt.053`, `camt.054`).
 //!
-//! Of the published schemas this knows the parts that it reads, by name, order, number and version; what lies deeper
-//! (addresses, taxes, regulatory reporting) is passed over within the limits.
+//! Only the parts of the published schemas that Fen reads are validated, by name, order, cardinality and
+//! version. Deeper content (addresses, taxes, regulatory reporting) is skipped, subject to the limits.
 
 pub mod initiation;
 pub mod parallel;

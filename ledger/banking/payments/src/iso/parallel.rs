@@ -1,12 +1,13 @@
-//! Large messages are read by several threads: a file is cut before some of its items, and the portions are read beside each
-//! other.
+//! Parallel parsing of large messages: the file is split at item boundaries and the chunks are parsed
+//! concurrently.
 //!
-//! The reader of a portion takes for granted that it begins where the one before began: between two items of the same block.
-//! What comes before it tells whether that was so; where it was not, or the portion cannot be read, it is read again from what
-//! is known then, in the end by one thread to the end of the file.
+//! Each chunk is parsed speculatively, assuming that it starts in the same state as the previous one: between
+//! two items of the same block. The preceding chunk's result confirms or refutes that. If the assumption was
+//! wrong or the chunk cannot be parsed, it is parsed again from the actual state, as a last resort by a
+//! single thread to the end of the file.
 //!
-//! **Invariants.** The pieces and the faults are those of [`InitiationFile`], with the same places. No more than four
-//! portions of a megabyte are in memory, and their pieces.
+//! **Invariants.** Records and errors are identical to those of [`InitiationFile`], including their
+//! locations. At most four chunks of one megabyte, and their records, are in memory.
 
 use super::initiation::{ResumeState, InitiationFile};
 use crate::item::{FileElement, Format, ItemSource};
@@ -15,27 +16,27 @@ use crate::rules::Rules;
 use std::collections::VecDeque;
 use std::io::{self, Cursor, Read};
 
-/// Bytes of a portion, and up to the next item.
+/// The size of a chunk in bytes, before it is extended to the next item.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// So many portions are read at once.
+/// The number of chunks parsed concurrently.
 const READERS: usize = 4;
 
-/// How an opening tag of an item ends, and how its name does.
+/// The common suffix of the opening tags of items: the end of the name and the closing bracket.
 const TAG_END: &[u8] = b"TxInf>";
 const ITEM_NAMES: [&[u8]; 2] = [b"CdtTrfTxInf", b"DrctDbtTxInf"];
 
-/// A file that is cut before items.
+/// Splits a file into chunks at item boundaries.
 struct Splitter<R> {
     file: R,
-    /// Read and not cut off.
+    /// Bytes that were read but not yet returned in a chunk.
     rest: Vec<u8>,
     chunk_bytes: usize,
     is_at_end: bool,
 }
 
 impl<R: Read> Splitter<R> {
-    /// The next portion; nothing at the end of the file.
+    /// Returns the next chunk, or `None` at the end of the file.
     fn next_chunk(&mut self) -> io::Result<Option<Vec<u8>>> {
         let mut search_from = self.chunk_bytes;
         loop {
@@ -43,7 +44,7 @@ impl<R: Read> Splitter<R> {
                 let remainder = self.rest.split_off(search_from + offset);
                 return Ok(Some(std::mem::replace(&mut self.rest, remainder)));
             }
-            // Where nothing can be cut for long, one thread is to read it.
+            // If there is no item boundary for a long stretch, leave the input to a single thread.
             if self.is_at_end || self.rest.len() > self.chunk_bytes * READERS {
                 return Ok(Some(std::mem::take(&mut self.rest)).filter(|rest| !rest.is_empty()));
             }
@@ -54,10 +55,10 @@ impl<R: Read> Splitter<R> {
     }
 }
 
-/// The longest tag of an item that is looked for, its prefix included.
+/// The maximum length of an item tag to search for, including its prefix.
 const TAG_BYTES_MAX: usize = 64;
 
-/// Where the first item opens.
+/// Returns the offset of the first opening tag of an item.
 fn find_item_start(bytes: &[u8]) -> Option<usize> {
     let mut from = 0;
     loop {
@@ -75,7 +76,7 @@ fn find_item_start(bytes: &[u8]) -> Option<usize> {
     }
 }
 
-/// What a portion holds, and where its reader stood at its end.
+/// The records of a chunk and the parser state at its end.
 struct ParsedChunk {
     records: Vec<FileElement>,
     end: ChunkEnd,
@@ -84,7 +85,7 @@ struct ParsedChunk {
 enum ChunkEnd {
     BetweenItems(Box<ResumeState>),
     File,
-    /// It cannot be read so.
+    /// The chunk could not be parsed from the assumed state.
     Failed,
 }
 
@@ -105,20 +106,20 @@ fn read<R: Read>(file: Result<InitiationFile<'_, R>, FileError>) -> ParsedChunk 
     }
 }
 
-/// See the module's words.
+/// A parallel message parser. See the module documentation.
 pub struct ParallelParser<'a, R> {
     rules: &'a Rules,
-    /// Nothing once one thread reads what is left.
+    /// `None` once a single thread parses the remainder.
     splitter: Option<Splitter<R>>,
-    /// Portions that are not told yet.
+    /// Chunks whose records have not been emitted yet.
     pending_chunks: VecDeque<Vec<u8>>,
-    /// Where the first of them begins, and how many items are before it.
+    /// The offset of the first pending chunk, and the number of items before it.
     offset: u64,
     items: u64,
     state: Box<ResumeState>,
-    /// How many are read at once.
+    /// The number of chunks to parse concurrently.
     parallelism: usize,
-    /// Others need the processors too.
+    /// Whether other work is competing for the CPUs.
     is_shared: bool,
     ready: VecDeque<FileElement>,
     sequential: Option<Box<dyn ItemSource + 'a>>,
@@ -126,10 +127,10 @@ pub struct ParallelParser<'a, R> {
 }
 
 impl<'a, R: Read + 'a> ParallelParser<'a, R> {
-    /// As [`InitiationFile::open`]; a small file is read by the caller's thread alone.
+    /// Like [`InitiationFile::open`]. A small file is parsed on the caller's thread only.
     ///
     /// # Errors
-    /// As there.
+    /// Same as for the single-threaded parser.
     pub fn open(file: R, rules: &'a Rules) -> Result<Box<dyn ItemSource + 'a>, FileError> {
         Self::open_with_chunk_size(CHUNK_BYTES, file, rules)
     }
@@ -177,7 +178,7 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
         self.ready.extend(records);
     }
 
-    /// Reads the next portions.
+    /// Parses the next chunks.
     fn parse_next_chunks(&mut self) -> Result<(), FileError> {
         let Some(splitter) = &mut self.splitter else { return Ok(()) };
         if self.is_shared {
@@ -215,7 +216,7 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
         }
         self.parallelism = if is_as_expected { READERS.min(self.parallelism * 2) } else { 1 };
         if self.pending_chunks.is_empty() && is_last && self.splitter.is_some() {
-            // Cut off between two items: it is told so.
+            // The file is truncated between two items; the sequential parser reports that error.
             return self.resume_sequentially();
         }
         Ok(())
@@ -267,7 +268,7 @@ mod tests {
     use proptest::prelude::*;
     use std::fmt::Write as _;
 
-    /// Blocks of so many items.
+    /// Builds a message whose blocks have the given numbers of items.
     fn message(blocks: &[usize]) -> String {
         let mut text = String::from(
             "<?xml version=\"1.0\"?>\n<p:Document xmlns:p=\"urn:iso:std:iso:20022:tech:xsd:pain.001.001.09\">\
@@ -295,7 +296,7 @@ mod tests {
         text + "</p:CstmrCdtTrfInitn></p:Document>\n"
     }
 
-    /// All pieces, and the fault at the end.
+    /// Collects all records and the final error, if any.
     fn collect_records<'a>(source: Result<Box<dyn ItemSource + 'a>, FileError>) -> (Vec<FileElement>, Option<FileError>) {
         let mut records = Vec::new();
         let mut source = match source {
@@ -334,7 +335,7 @@ mod tests {
     ];
 
     proptest! {
-        /// However it is cut, and whatever is wrong with it.
+        /// Parallel and sequential parsing agree for any chunk size and any malformed input.
         #[test]
         fn parallel_parser_matches_sequential_parser(
             blocks in proptest::collection::vec(1_usize..40, 1..4),

@@ -1,12 +1,13 @@
-//! What may stand where in a `pain.001` and a `pain.008`: names, order and number, from the published schemas of
-//! versions .03/.09/.11 and .02/.08/.10. Elements whose content Fen does not read are known by name and passed over.
+//! The element structure of `pain.001` and `pain.008`: names, order and cardinality, from the published
+//! schemas of versions .03/.09/.11 and .02/.08/.10. Elements whose content Fen does not read are recognised
+//! by name and skipped.
 
 use ContentModel::{Any, Choice, Sequence, Text};
 
-/// What Fen reads.
+/// Identifies the elements whose values Fen reads.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Tag {
-    /// Nothing: it is only checked.
+    /// The element is only validated.
     None,
     GroupHeader,
     MessageId,
@@ -45,23 +46,23 @@ pub(super) enum Tag {
     Remittance,
 }
 
-/// What an element holds.
+/// The content model of an element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum ContentModel {
-    /// A text of at least one and at most so many characters.
+    /// Text of at least one and at most this many characters.
     Text(usize),
-    /// These, in this order.
+    /// A sequence of these elements, in order.
     Sequence(&'static [ElementDecl]),
-    /// One of these.
+    /// Exactly one of these elements.
     Choice(&'static [ElementDecl]),
-    /// Whatever well-formed XML there is.
+    /// Any well-formed XML.
     Any,
 }
 
-/// The number that stands for "any number".
+/// The cardinality that means "unbounded".
 pub(super) const UNBOUNDED: u16 = u16::MAX;
 
-/// An element in its place.
+/// The declaration of a child element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ElementDecl {
     pub(super) name: &'static str,
@@ -69,14 +70,14 @@ pub(super) struct ElementDecl {
     pub(super) min: u16,
     pub(super) max: u16,
     pub(super) tag: Tag,
-    /// The first version that knows it, and the last one.
+    /// The first and the last version that define the element.
     since: SchemaVersion,
     until: SchemaVersion,
-    /// The last version may leave it out.
+    /// Whether the element is optional in the latest version.
     is_optional_in_latest: bool,
 }
 
-/// The versions of both messages that Fen reads, by their order.
+/// The supported versions of both messages, oldest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum SchemaVersion {
     /// `pain.001.001.03`, `pain.008.001.02`.
@@ -103,12 +104,12 @@ const fn latest_only(name: &'static str, content: ContentModel) -> ElementDecl {
     ElementDecl { since: SchemaVersion::Latest, ..optional(name, content, Tag::None) }
 }
 
-/// What the first version does not know.
+/// Marks an element that the first version does not define.
 const fn since_second(part: ElementDecl) -> ElementDecl {
     ElementDecl { since: SchemaVersion::Second, ..part }
 }
 
-/// What only the first version knows so.
+/// Marks an element that has this form only in the first version.
 const fn first_only(part: ElementDecl) -> ElementDecl {
     ElementDecl { until: SchemaVersion::First, ..part }
 }
@@ -121,13 +122,13 @@ const fn skip_many(name: &'static str, max: u16) -> ElementDecl {
     repeated(name, Any, (0, max), Tag::None)
 }
 
-/// A date may have a zone: `2026-03-02+01:00`.
+/// The maximum length of a date, which may include a time zone: `2026-03-02+01:00`.
 const DATE_CHARS_MAX: usize = 16;
 
-/// The whole of a `pain.001`.
+/// The root content of a `pain.001`.
 pub(super) const CREDIT_TRANSFER: &[ElementDecl] = &[required("CstmrCdtTrfInitn", Sequence(TRANSFERS), Tag::None)];
 
-/// The whole of a `pain.008`.
+/// The root content of a `pain.008`.
 pub(super) const DIRECT_DEBIT: &[ElementDecl] = &[required("CstmrDrctDbtInitn", Sequence(DEBITS), Tag::None)];
 
 const TRANSFERS: &[ElementDecl] = &[
@@ -339,14 +340,14 @@ const STRUCTURED: &[ElementDecl] = &[
 
 const CREDITOR_REFERENCE: &[ElementDecl] = &[skip("Tp"), optional("Ref", Text(35), Tag::Reference)];
 
-/// Where the reader is within an element.
+/// The parser's position within an element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ElementLevel {
     pub(super) content: ContentModel,
     pub(super) tag: Tag,
-    /// The part that is expected next.
+    /// The index of the next expected child.
     next: usize,
-    /// How many of it there were; of what may stand there any number of times, whether there was one.
+    /// The number of occurrences of that child so far, capped at one for unbounded children.
     count: u16,
 }
 
@@ -355,7 +356,8 @@ impl ElementLevel {
         Self { content, tag, next: 0, count: 0 }
     }
 
-    /// The part that opens; every part that is passed by had to be there already.
+    /// Matches an opening child element. Every child that it skips must already have reached its minimum
+    /// count.
     pub(super) fn open(&mut self, name: &str, version: SchemaVersion) -> Result<ElementDecl, String> {
         let (parts, is_choice) = match self.content {
             Any => return Ok(required("", Any, Tag::None)),
@@ -383,7 +385,7 @@ impl ElementLevel {
         Err(format!("<{}> must not stand here", crate::values::excerpt(name)))
     }
 
-    /// Whether the element may close.
+    /// Checks that the element is complete and may close.
     pub(super) fn close(&self, version: SchemaVersion) -> Result<(), String> {
         match self.content {
             Any | Text(_) => Ok(()),

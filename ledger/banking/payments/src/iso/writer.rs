@@ -1,9 +1,9 @@
-//! Writes XML: every text escaped, every element closed, no character that XML does not know.
+//! XML writer that escapes all text, closes every element and never emits a character that is invalid in XML.
 
 use super::xml::is_xml_char;
 use std::io::{self, Write};
 
-/// A writer of elements.
+/// An XML element writer.
 #[derive(Debug)]
 pub struct XmlWriter<W> {
     out: W,
@@ -11,10 +11,10 @@ pub struct XmlWriter<W> {
 }
 
 impl<W: Write> XmlWriter<W> {
-    /// Begins a message: its root and its namespace.
+    /// Starts a message by writing its root element and namespace.
     ///
     /// # Errors
-    /// Where `out` can't be written.
+    /// Returns an error if writing to `out` fails.
     pub fn message(mut out: W, name: &str, body: &'static str) -> io::Result<Self> {
         write!(
             out,
@@ -28,27 +28,27 @@ impl<W: Write> XmlWriter<W> {
     /// Opens an element.
     ///
     /// # Errors
-    /// As [`Print::message`].
+    /// Same as [`XmlWriter::message`].
     pub fn open(&mut self, name: &'static str) -> io::Result<()> {
         self.indent()?;
         self.open.push(name);
         writeln!(self.out, "<{name}>")
     }
 
-    /// Closes the element that was opened last.
+    /// Closes the most recently opened element.
     ///
     /// # Errors
-    /// As [`Print::message`].
+    /// Same as [`XmlWriter::message`].
     pub fn close(&mut self) -> io::Result<()> {
         let name = self.open.pop().unwrap_or_default();
         self.indent()?;
         writeln!(self.out, "</{name}>")
     }
 
-    /// An element with a text.
+    /// Writes an element with text content.
     ///
     /// # Errors
-    /// As [`Print::message`].
+    /// Same as [`XmlWriter::message`].
     pub fn text(&mut self, name: &str, text: &str) -> io::Result<()> {
         self.indent()?;
         write!(self.out, "<{name}>")?;
@@ -56,37 +56,37 @@ impl<W: Write> XmlWriter<W> {
         writeln!(self.out, "</{name}>")
     }
 
-    /// An element with a text, if there is one.
+    /// Writes an element with text content, unless the text is empty.
     ///
     /// # Errors
-    /// As [`Print::message`].
+    /// Same as [`XmlWriter::message`].
     pub fn optional_text(&mut self, name: &str, text: &str) -> io::Result<()> {
         if text.is_empty() { Ok(()) } else { self.text(name, text) }
     }
 
-    /// An amount with its currency.
+    /// Writes an amount with its currency.
     ///
     /// # Errors
-    /// As [`Print::message`].
+    /// Same as [`XmlWriter::message`].
     pub fn amount(&mut self, name: &str, minor: u128, ledger: u32) -> io::Result<()> {
         self.indent()?;
         let (code, money) = (crate::values::currency_code(ledger), crate::values::money(minor, ledger));
         writeln!(self.out, "<{name} Ccy=\"{code}\">{money}</{name}>")
     }
 
-    /// An amount that is none of its currency, with its decimals.
+    /// Writes an amount that is not valid for its currency, preserving its decimal places.
     ///
     /// # Errors
-    /// As [`Print::message`].
+    /// Same as [`XmlWriter::message`].
     pub fn raw_amount(&mut self, name: &str, sum: crate::item::Sum, ledger: u32) -> io::Result<()> {
         self.indent()?;
         writeln!(self.out, "<{name} Ccy=\"{}\">{sum}</{name}>", crate::values::currency_code(ledger))
     }
 
-    /// Nested elements around one text: `Tp/CdOrPrtry/Cd`.
+    /// Writes text inside nested elements, such as `Tp/CdOrPrtry/Cd`.
     ///
     /// # Errors
-    /// As [`Print::message`].
+    /// Same as [`XmlWriter::message`].
     pub fn nested(&mut self, path: &[&'static str], text: &str) -> io::Result<()> {
         let Some((last, ancestors)) = path.split_last() else { return Ok(()) };
         for name in ancestors {
@@ -99,10 +99,10 @@ impl<W: Write> XmlWriter<W> {
         Ok(())
     }
 
-    /// Closes all that is open, and the root.
+    /// Closes all open elements and the root.
     ///
     /// # Errors
-    /// As [`Print::message`].
+    /// Same as [`XmlWriter::message`].
     pub fn end(mut self) -> io::Result<W> {
         while !self.open.is_empty() {
             self.close()?;
@@ -119,10 +119,11 @@ impl<W: Write> XmlWriter<W> {
     }
 }
 
-/// Appends a text with XML's own characters escaped; what XML does not know becomes a full stop.
+/// Writes text with XML's special characters escaped. Characters that are invalid in XML are replaced with a
+/// full stop.
 ///
 /// # Errors
-/// Where `out` can't be written.
+/// Returns an error if writing to `out` fails.
 pub fn write_escaped(out: &mut impl Write, text: &str) -> io::Result<()> {
     let mut rest = text;
     while let Some(index) =

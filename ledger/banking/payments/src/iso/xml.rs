@@ -1,10 +1,10 @@
-//! XML as a stream of tags and texts, within limits, without any of XML's hazards.
+//! A bounded streaming XML reader that yields tags and text, with XML's unsafe features disabled.
 //!
-//! The bytes are UTF-8: who opens a document has gone by the encoding that it declares.
+//! Input must be UTF-8. The caller transcodes the document from its declared encoding.
 //!
-//! **Refused.** Document types and with them entities of one's own; processing instructions; elements deeper than
-//! [`DEPTH_MAX`]; tags, texts and comments longer than [`TOKEN_BYTES_MAX`]; bytes that are no XML. What a file may cost in
-//! memory does not depend on what is in it.
+//! **Rejected input.** Document type declarations, and therefore custom entities; processing instructions;
+//! elements nested deeper than [`DEPTH_MAX`]; tags, text and comments longer than [`TOKEN_BYTES_MAX`];
+//! malformed XML. Memory use does not depend on the file's content.
 
 use crate::parser_bounds::{TokenLimiter, TokenBytes};
 use crate::reason::FileError;
@@ -12,27 +12,27 @@ use quick_xml::events::{BytesStart, Event};
 use quick_xml::{Reader, XmlVersion};
 use std::io::{BufReader, Chain, Cursor, Read};
 
-/// The deepest element: the messages have at most 15 levels.
+/// Maximum nesting depth. The messages have at most 15 levels.
 pub(crate) const DEPTH_MAX: usize = 32;
 
-/// The longest tag, text or comment.
+/// Maximum length of a tag, text or comment.
 pub(crate) const TOKEN_BYTES_MAX: usize = 64 << 10;
 
-/// The most attributes of an element.
+/// Maximum number of attributes per element.
 const ATTRIBUTES_MAX: usize = 16;
 
-/// What comes next.
+/// The next token in the document.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Token {
-    /// An element opens: its name is [`Xml::name`], its attributes [`Xml::attribute`].
+    /// A start tag. See [`Xml::name`] and [`Xml::attribute`].
     Open,
-    /// The element closes: what stood in it is [`Xml::text`], if it has no children.
+    /// An end tag. If the element has no children, [`Xml::text`] returns its content.
     Close,
-    /// The document's end.
+    /// The end of the document.
     End,
 }
 
-/// See the module's words.
+/// A streaming XML reader. See the module documentation.
 pub struct Xml<R> {
     reader: Reader<BufReader<TokenLimiter<R>>>,
     token_bytes: TokenBytes,
@@ -44,15 +44,15 @@ pub struct Xml<R> {
     has_root: bool,
     is_started: bool,
     has_ended: bool,
-    /// Added to the reader's own position.
+    /// Offset added to the underlying reader's position.
     base: u64,
 }
 
-/// A piece of a document, behind the tags that were open where it begins.
+/// A document fragment, prefixed with the start tags that are open where it begins.
 pub(crate) type Fragment<R> = Chain<Cursor<Vec<u8>>, R>;
 
 impl<R: Read> Xml<Fragment<R>> {
-    /// Reads on at byte `at` of a document, inside of these elements.
+    /// Resumes reading at byte `offset` of a document, inside the given elements.
     pub(crate) fn resume_at(names: &[String], file: R, offset: u64) -> Result<Self, FileError> {
         let tags = names.iter().fold(String::new(), |tags, name| tags + "<" + name + ">");
         let base = offset.wrapping_sub(u64::try_from(tags.len()).unwrap_or(0));
@@ -66,7 +66,7 @@ impl<R: Read> Xml<Fragment<R>> {
 }
 
 impl<R: Read> Xml<R> {
-    /// Begins to read a document.
+    /// Creates a reader for a document.
     pub fn new(file: R) -> Self {
         let (limiter, token_bytes) = TokenLimiter::new(file, TOKEN_BYTES_MAX);
         let mut reader = Reader::from_reader(BufReader::with_capacity(64 << 10, limiter));
@@ -89,27 +89,27 @@ impl<R: Read> Xml<R> {
         }
     }
 
-    /// Whether the bytes were read to their end, and that was no place in the middle of a tag.
+    /// Returns whether the input was read to the end and did not stop in the middle of a tag.
     pub(crate) fn has_ended(&self) -> bool {
         self.has_ended
     }
 
-    /// Where the reader is, in bytes.
+    /// Returns the current byte offset.
     pub fn position(&self) -> u64 {
         self.base.wrapping_add(self.reader.buffer_position())
     }
 
-    /// The full name of the element that opened last.
+    /// Returns the qualified name of the most recently opened element.
     pub fn name(&self) -> &str {
         &self.name
     }
 
-    /// Its attribute, by its full name.
+    /// Returns an attribute of that element by its qualified name.
     pub fn attribute(&self, name: &str) -> Option<&str> {
         self.attributes.iter().find(|(key, _)| key == name).map(|(_, value)| value.as_str())
     }
 
-    /// What stood before this tag, since the last one.
+    /// Returns the text between the previous tag and the current one.
     pub fn text(&self) -> &str {
         &self.text
     }
@@ -118,10 +118,10 @@ impl<R: Read> Xml<R> {
         FileError::format(format!("byte {}", self.position()), message)
     }
 
-    /// Goes on to the next tag.
+    /// Advances to the next tag.
     ///
     /// # Errors
-    /// Where the bytes are no XML, or beyond the limits.
+    /// Returns an error if the XML is malformed or exceeds a limit.
     #[allow(clippy::should_implement_trait, reason = "a document that cannot be read on ends with a fault")]
     pub fn next(&mut self) -> Result<Token, FileError> {
         self.text.clear();
@@ -153,7 +153,7 @@ impl<R: Read> Xml<R> {
     }
 }
 
-/// What an event changes.
+/// The parser state that an event updates.
 struct EventState<'a> {
     name: &'a mut String,
     attributes: &'a mut Vec<(String, String)>,
@@ -261,7 +261,7 @@ fn predefined(name: &str) -> Result<char, String> {
     })
 }
 
-/// Whether XML 1.0 knows the character.
+/// Returns whether XML 1.0 allows the character.
 pub(crate) fn is_xml_char(character: char) -> bool {
     matches!(character, '\t' | '\n' | '\r' | ' '..='\u{d7ff}' | '\u{e000}'..='\u{fffd}' | '\u{10000}'..='\u{10ffff}')
 }

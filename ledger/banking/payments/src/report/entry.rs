@@ -1,7 +1,7 @@
-//! An entry of a statement or a notification (`Ntry`), with what its payer wrote.
+//! Writes an entry (`Ntry`) of a statement or notification, with the details supplied by the payer.
 //!
-//! Ids that a party gave to its own bank (message, block, instruction) are told to that party alone; the id from end to end,
-//! names, accounts and remittance text go to both.
+//! Ids that a party sent to its own bank (message, block, instruction) are reported to that party only. The
+//! end-to-end id, names, accounts and remittance information are reported to both parties.
 
 use crate::values::format_id;
 use crate::ids;
@@ -11,7 +11,7 @@ use fen_ledger::{AccountId, BusinessDate, StatementLine, loan_posting};
 use fen_terms::Day;
 use std::io::{self, Write};
 
-/// Writes an entry; `written` is what its payer wrote, where that lies here.
+/// Writes an entry. `details` holds the payer's details, if they are stored locally.
 pub(super) fn entry<W: Write>(
     writer: &mut XmlWriter<W>,
     line: &StatementLine,
@@ -65,7 +65,7 @@ fn references<W: Write>(
     writer.close()
 }
 
-/// The other side of the entry.
+/// Writes the counterparty of the entry.
 fn parties<W: Write>(
     writer: &mut XmlWriter<W>,
     line: &StatementLine,
@@ -89,7 +89,7 @@ fn parties<W: Write>(
     writer.close()
 }
 
-/// An account's `Id`: its IBAN, where somebody named it by that, else the id of the books.
+/// Writes an account's `Id`: its IBAN if the payment specified it that way, otherwise its ledger id.
 pub(super) fn account_id<W: Write>(writer: &mut XmlWriter<W>, id: AccountId, name: &str) -> io::Result<()> {
     if crate::values::iban_account(name) == Ok(id.get()) {
         writer.nested(&["Id", "IBAN"], name)

@@ -1,4 +1,4 @@
-//! Items' outcomes as CSV or NDJSON, a line each, in the order of the file.
+//! Writes item outcomes as CSV or NDJSON, one line per item, in file order.
 
 use super::{ReportError, ReportElement, for_each_with_outcome};
 use crate::values::{currency_code, money, format_id};
@@ -12,12 +12,12 @@ use fen_tabular::as_text_cell;
 use serde_json::json;
 use std::io::Write;
 
-/// The form of the lines.
+/// The output format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum LineFormat {
-    /// Columns under a header.
+    /// CSV with a header row.
     Csv,
-    /// A JSON object each.
+    /// One JSON object per line.
     Ndjson,
 }
 
@@ -26,7 +26,7 @@ const HEADER: &str = "position,block,id,act,debit_account,credit_account,loan_id
 /// Writes every item's outcome.
 ///
 /// # Errors
-/// See [`ReportFault`].
+/// See [`ReportError`].
 pub fn write(
     out: &mut impl Write,
     stored_file: &StoredFile,
@@ -56,7 +56,7 @@ pub fn write(
     Ok(())
 }
 
-/// What answers: the item's own fault in words, or the book's status.
+/// Returns the text for the `result_text` column: the item's validation error, or else the ledger's status.
 fn result_text<'a>(item: &'a Item, outcome: &Outcome) -> &'a str {
     match &item.error {
         Some(error) if outcome.is_final() => &error.message,
@@ -96,7 +96,7 @@ fn amount(item: &Item) -> String {
     if item.amount == DUE { "due".to_owned() } else { money(item.amount, item.ledger) }
 }
 
-/// A cell, in quotes where it needs them. What a spreadsheet would take for a formula becomes the text that it is.
+/// Writes a cell, quoted if necessary. Text that a spreadsheet would interpret as a formula is escaped.
 fn cell(out: &mut impl Write, text: &str) -> std::io::Result<()> {
     let cell = as_text_cell(text);
     if cell.contains([',', '"', '\n', '\r']) {

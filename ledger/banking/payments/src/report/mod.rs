@@ -1,4 +1,4 @@
-//! What the bank answers: `pain.002` about a file, its items' outcomes as CSV or NDJSON, statements and notifications.
+//! The bank's reports: `pain.002` for a file, item outcomes as CSV or NDJSON, statements and notifications.
 
 mod entry;
 pub mod lines;
@@ -12,12 +12,12 @@ use crate::outcome::{Outcome, IsoStatus};
 use std::io;
 use uuid::Uuid;
 
-/// Why a report could not be made.
+/// An error while generating a report.
 #[derive(Debug)]
 pub enum ReportError {
-    /// File or outcomes can't be read.
+    /// The file or its outcomes cannot be read.
     Storage(FileStoreError),
-    /// The report can't be written.
+    /// The report cannot be written.
     Write(io::Error),
 }
 
@@ -39,16 +39,16 @@ impl From<io::Error> for ReportError {
     }
 }
 
-/// What stands in a file, beside what its items came to.
+/// An element of a file, joined with the outcome if it is an item.
 #[derive(Debug)]
 pub(crate) enum ReportElement {
-    /// A block begins.
+    /// The start of a block.
     Block(Block),
     /// An item and its outcome.
     Item(u64, Item, Outcome),
 }
 
-/// Reads file and outcomes side by side.
+/// Iterates over a file and its outcomes in lockstep.
 pub(crate) fn for_each_with_outcome(
     stored_file: &StoredFile,
     is_cancelled: bool,
@@ -74,12 +74,13 @@ pub(crate) fn for_each_with_outcome(
     Ok(())
 }
 
-/// How many items there are of each word, and what they come to as control sums.
+/// The item count and control sum for each status.
 pub(crate) type StatusTally = [(u64, u128); IsoStatus::ALL.len()];
 
-/// What banks call the whole of so many items of each word, by the definitions of ISO 20022's external code sets: `PART` is
-/// that some are accepted and others are not yet, or never; `ACSP` that all are accepted for execution, and not all settled.
-/// `is_accepted` says that what is pending is accepted: it is reserved, and being posted.
+/// Returns the group status for a tally, as defined in the ISO 20022 external code sets. `PART` means that
+/// some items are accepted and others are pending or rejected. `ACSP` means that all are accepted for
+/// execution but not all are settled. `is_accepted` means that the pending items are accepted: their funds
+/// are reserved and they are being posted.
 pub(crate) fn group_status(tally: &StatusTally, is_accepted: bool) -> &'static str {
     let counts = tally.map(|(count, _)| count);
     match counts {
@@ -92,13 +93,13 @@ pub(crate) fn group_status(tally: &StatusTally, is_accepted: bool) -> &'static s
     }
 }
 
-/// An id of 31 characters for one message: when it was made, and a hash of what it is about.
+/// Returns a 31-character message id, made of the creation time and a hash of the subject.
 pub(crate) fn message_id(subject: &str, created: &str) -> String {
     let instant: String = created.chars().filter(char::is_ascii_digit).take(14).collect();
     format!("{instant}-{}", short_hash(&format!("{subject} {created}")))
 }
 
-/// Sixteen digits that follow from a text.
+/// Returns a 16-digit hash of a text.
 pub(crate) fn short_hash(text: &str) -> String {
     Uuid::new_v5(&Uuid::NAMESPACE_OID, text.as_bytes()).simple().to_string().chars().take(16).collect()
 }

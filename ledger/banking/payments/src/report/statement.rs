@@ -1,16 +1,17 @@
-//! `camt.053.001.08` and `camt.054.001.08`: an account's entries of a period with its opening and closing balances, or
-//! its entries alone, as notifications.
+//! Writes `camt.053.001.08` statements (an account's entries for a period, with opening and closing balances)
+//! and `camt.054.001.08` notifications (the entries only).
 //!
-//! The pages come from the books, and what payers wrote from the files that lie here. Entries that come while
-//! the message is being written are not in it: what was counted is what is printed, and the closing balance is the one after
-//! the last entry.
+//! The pages come from the ledger, and the payers' details from locally stored files. Entries posted while
+//! the message is being written are excluded: the entries written are exactly those counted, and the closing
+//! balance is the balance after the last of them.
 //!
-//! **Balances.** A closing balance (`CLBD`) is told of a day that is closed; of one that goes on, the balance so far (`ITBD`).
-//! **Ids.** `Stmt/Id` follows from account, kind, period and entries: a closed period has the same one whenever it is asked for,
-//! any other statement another. `MsgId` is each message's own.
+//! **Balances.** A closed day has a closing balance (`CLBD`), and the current day an interim balance
+//! (`ITBD`). **Ids.** `Stmt/Id` is derived from the account, kind, period and entries, so a closed period
+//! always gets the same id and any other statement a different one. `MsgId` is unique to each message.
 //!
-//! What is only reserved or released moves no balance and is no entry. An entry's amount is what the balances beside it
-//! differ by, so the entries come to the difference of opening and closing balance.
+//! Reservations and their releases do not change the balance and produce no entry. An entry's amount is the
+//! difference between the balances before and after it, so the entries sum to the difference between the
+//! opening and closing balances.
 
 use super::entry::{account_id, entry};
 use super::{message_id, short_hash};
@@ -22,17 +23,17 @@ use fen_terms::Day;
 use std::collections::HashMap;
 use std::io::{self, Write};
 
-/// Which of the two.
+/// The message type.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
-    /// The statement of a period: `camt.053`.
+    /// A statement for a period: `camt.053`.
     Statement,
-    /// What was debited and credited: `camt.054`.
+    /// A debit and credit notification: `camt.054`.
     Notification,
 }
 
 impl Kind {
-    /// The message and its version.
+    /// Returns the message name and version.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Statement => "camt.053.001.08",
@@ -41,40 +42,41 @@ impl Kind {
     }
 }
 
-/// What is asked for.
+/// The parameters of a statement request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct StatementRequest<'a> {
-    /// Which message.
+    /// The message type.
     pub kind: Kind,
-    /// The first day and the last one, as they are printed.
+    /// The first and last day, as printed in the message.
     pub days: (Day, Day),
-    /// The instant of the answer, in ISO 8601.
+    /// The creation time of the response, in ISO 8601.
     pub created: &'a str,
 }
 
-/// What a statement tells beside the books.
+/// The inputs of a statement other than the ledger's pages.
 #[derive(Debug)]
 pub struct StatementContext {
-    /// The bank's day, which is not closed yet.
+    /// The current business date, which is not closed yet.
     pub today: Day,
-    /// What payers wrote.
+    /// The details supplied by payers.
     pub payment_details: RemittanceStore,
 }
 
-/// A page of an account's statement, oldest entry first, and the cursor of the next one; nothing where there is no such
-/// account. The cursor that is handed in is that of the page that is wanted, or none for the first.
+/// A callback that returns a page of an account's statement, oldest entry first, and the cursor of the next
+/// page; `None` if the account does not exist. Its argument is the cursor of the requested page, or `None`
+/// for the first.
 pub type Pages<'a, E> = dyn FnMut(Option<&str>) -> Result<Option<(Statement, Option<String>)>, E> + 'a;
 
-/// Why there is no statement.
+/// An error while generating a statement.
 #[derive(Debug)]
 pub enum StatementError<E> {
-    /// There is no such account.
+    /// The account does not exist.
     NotFound,
-    /// History is damaged, in words.
+    /// The account history is corrupt; contains a description.
     Corrupt(String),
-    /// The books could not be asked.
+    /// The ledger query failed.
     Ledger(E),
-    /// The statement can't be written.
+    /// The statement cannot be written.
     Write(io::Error),
 }
 
@@ -84,17 +86,17 @@ impl<E> From<io::Error> for StatementError<E> {
     }
 }
 
-/// The entries of one side: how many, and what they come to.
+/// The count and sum of the debit or credit entries.
 #[derive(Clone, Copy, Default)]
 struct SideTotals {
     count: u64,
     sum: u128,
 }
 
-/// Writes the message of a closed period, without what payers wrote; see [`write_beside`].
+/// Writes the message for a closed period, without payers' details. See [`write_with_context`].
 ///
 /// # Errors
-/// See [`StatementFault`].
+/// See [`StatementError`].
 pub fn write<E>(
     out: impl Write,
     request: &StatementRequest<'_>,
@@ -104,10 +106,10 @@ pub fn write<E>(
     write_with_context(out, request, &mut StatementContext { today, payment_details: RemittanceStore::new(HashMap::new()) }, pages)
 }
 
-/// Writes the message; page after page, so that memory does not grow with the entries.
+/// Writes the message page by page, so that memory use does not grow with the number of entries.
 ///
 /// # Errors
-/// See [`StatementFault`]. A statement that would be incomplete is not written.
+/// See [`StatementError`]. A statement that would be incomplete is not written.
 pub fn write_with_context<E>(
     out: impl Write,
     request: &StatementRequest<'_>,
@@ -162,16 +164,16 @@ pub fn write_with_context<E>(
     Ok(())
 }
 
-/// Entries whose payers are asked what they call this account.
+/// Maximum number of entries whose payment details are searched for this account's name.
 const IBAN_LOOKUPS_MAX: u32 = 64;
 
-/// The account as the other party to the payment named it.
+/// Returns the account's name as specified by the other party to the payment.
 fn own_account(details: RemittanceInfo, is_credit: bool) -> String {
     let texts = details.texts;
     if is_credit { texts.creditor.account } else { texts.debtor.account }
 }
 
-/// Names this very statement: 34 characters, its period in front for people.
+/// Returns a 34-character id unique to this statement, prefixed with its period for readability.
 fn statement_id(
     request: &StatementRequest<'_>,
     (from, to, is_closed): (Day, Day, bool),
@@ -187,18 +189,18 @@ fn statement_id(
     format!("{}-{}-{}", digits(from), digits(to), short_hash(&subject))
 }
 
-/// What was read of an account.
+/// The result of scanning an account's entries.
 struct StatementAccount {
     account: Account,
     opening: Balances,
-    /// After the last entry.
+    /// The balances after the last entry.
     closing: Balances,
-    /// How many entries there were, those that move no balance among them.
+    /// Number of entries, including those that do not change the balance.
     lines: u64,
 }
 
-/// Goes through pages, as far as so many entries, and tells each that moves the balance: whether it is a credit, and how
-/// much.
+/// Iterates over up to `lines_max` entries. For each one that changes the balance, calls the callback with
+/// whether it is a credit and its amount.
 fn for_each_entry<E>(
     pages: &mut Pages<'_, E>,
     lines_max: u64,
@@ -286,7 +288,7 @@ fn summary<W: Write>(
     writer.close()
 }
 
-/// The entries of some days, by the day on which they were booked.
+/// Returns the period that selects entries by booking date.
 pub fn booking_period(first: Day, last: Day) -> Period {
     Period::Booked { first: BusinessDate::new(first.number()), last: BusinessDate::new(last.number()) }
 }

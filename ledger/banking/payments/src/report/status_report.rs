@@ -1,9 +1,9 @@
-//! `pain.002.001.12`: what became of a file, its blocks and items. A file that was refused is answered by its group
-//! alone.
+//! Writes `pain.002.001.12`: the status of a file, its blocks and its items. A rejected file gets only a
+//! group status.
 //!
-//! **Ids.** Each answer has a `MsgId` of its own. What it is about has the same ids in all of them: the file's, its blocks', its
-//! items' own, and for what was paid `AcctSvcrRef`, under which the account's statement has the entry.
-//! **Sums** count every item as the file states it, those that are refused too.
+//! **Ids.** Each report has its own `MsgId`. The ids that it refers to are the same in all reports: those of
+//! the file, its blocks and its items, and for paid items `AcctSvcrRef`, which identifies the entry in the
+//! account statement. **Sums** count every item as specified in the file, including rejected items.
 
 use super::{ReportError, ReportElement, StatusTally, group_status, message_id, for_each_with_outcome};
 use crate::values::{currency_code, money, format_id};
@@ -15,17 +15,17 @@ use crate::reason::{FileError, Reason};
 use fen_book::batches::{BatchEntry, BatchState};
 use std::io::Write;
 
-/// The message and its version.
+/// The message name and version.
 pub const NAME: &str = "pain.002.001.12";
 
-/// The longest additional information, in characters.
+/// Maximum length of the additional information, in characters.
 const ADDITIONAL_INFO_CHARACTERS_MAX: usize = 105;
 
-/// About a file that was refused as a whole, or is held until somebody confirms that it pays twice (`AM05`). `created` is the instant
-/// of the answer, in ISO 8601.
+/// Writes the report for a file that was rejected entirely, or that is held until an operator confirms its
+/// duplicate payments (`AM05`). `created` is the creation time of the report, in ISO 8601.
 ///
 /// # Errors
-/// Where `out` can't be written.
+/// Returns an error if writing to `out` fails.
 pub fn write_rejection(
     out: impl Write,
     (head, format): (&FileHeader, &str),
@@ -49,13 +49,13 @@ pub fn write_rejection(
     Ok(())
 }
 
-/// About a file in the registry: its group, and with their outcomes all its items.
+/// Writes the report for a registered file: its group status and the outcome of every item.
 ///
 /// # Errors
-/// See [`ReportFault`].
+/// See [`ReportError`].
 pub fn write(out: impl Write, entry: &BatchEntry, stored_file: &StoredFile, created: &str) -> Result<(), ReportError> {
     let is_cancelled = entry.state == BatchState::Cancelled;
-    // All of it is reserved, and what is not posted yet will be.
+    // All funds are reserved, so every item not posted yet will be posted.
     let is_accepted = entry.state == BatchState::Posts;
     let (head, groups) = tallies(stored_file, is_cancelled)?;
     let mut file_tally = StatusTally::default();
@@ -92,7 +92,7 @@ pub fn write(out: impl Write, entry: &BatchEntry, stored_file: &StoredFile, crea
                 per_status(&mut writer, &tally, is_accepted)?;
             }
             ReportElement::Item(position, item, outcome) => {
-                // What is collected in parts is posted under ids of its own.
+                // An item collected in parts is posted under separate ids.
                 let is_single_posting = item.operation != Operation::Repay || !stored_file.rules.collect.allows_partial_or_retry();
                 let id = is_single_posting.then(|| stored_file.ids.item(&item, position));
                 self::item(&mut writer, &item, &outcome, (id, is_accepted))?;
@@ -104,7 +104,7 @@ pub fn write(out: impl Write, entry: &BatchEntry, stored_file: &StoredFile, crea
     Ok(())
 }
 
-/// What the file says of itself, and for each block how many items came to what.
+/// Returns the file's header and each block's tally of item statuses.
 fn tallies(stored_file: &StoredFile, is_cancelled: bool) -> Result<(FileHeader, Vec<StatusTally>), ReportError> {
     let mut groups: Vec<StatusTally> = Vec::new();
     for_each_with_outcome(stored_file, is_cancelled, |element| {
@@ -131,7 +131,7 @@ fn tallies(stored_file: &StoredFile, is_cancelled: bool) -> Result<(FileHeader, 
     Ok((head, groups))
 }
 
-/// What all items of a tally come to.
+/// Returns the sum of all items in a tally.
 fn total(tally: &StatusTally) -> Sum {
     Sum(tally.iter().fold(0, |sum, (_, part)| sum.saturating_add(*part)))
 }
@@ -145,7 +145,7 @@ fn begin<W: Write>(out: W, subject: &str, created: &str) -> std::io::Result<XmlW
     Ok(writer)
 }
 
-/// What banks call an item, or all items of a word.
+/// Returns the ISO 20022 status code for an item or for all items with one status.
 fn code(status: IsoStatus, is_accepted: bool) -> &'static str {
     if status == IsoStatus::Pending && is_accepted { "ACSP" } else { status.code() }
 }
@@ -188,7 +188,7 @@ fn item<W: Write>(
     writer.close()
 }
 
-/// Whether less was taken than was asked for.
+/// Returns whether less than the requested amount was collected.
 fn is_partial(outcome: &Outcome) -> bool {
     matches!(outcome.status, ItemStatus::Short | ItemStatus::Partly) && outcome.moved > 0
 }
@@ -204,7 +204,8 @@ fn partial_collection_info(item: &Item, outcome: &Outcome) -> String {
     format!("taken: {collected} of {} {currency}; {rest}", money(item.amount, item.ledger))
 }
 
-/// What was asked for (`InstdAmt`), and where only a part of it was taken, how much moved (`IntrBkSttlmAmt`).
+/// Writes the requested amount (`InstdAmt`) and, for a partial collection, the settled amount
+/// (`IntrBkSttlmAmt`).
 fn amounts<W: Write>(writer: &mut XmlWriter<W>, item: &Item, outcome: &Outcome) -> std::io::Result<()> {
     let requested = if item.amount == DUE { outcome.moved } else { item.amount };
     if requested == 0 && item.declared_amount == Sum::default() && item.amount != DUE {
@@ -216,7 +217,7 @@ fn amounts<W: Write>(writer: &mut XmlWriter<W>, item: &Item, outcome: &Outcome) 
     }
     writer.open("Amt")?;
     if requested == 0 && item.amount != DUE {
-        // As it is written, whatever is wrong with it.
+        // Echo the amount as written, even if it is invalid.
         writer.raw_amount("InstdAmt", item.declared_amount, item.ledger)?;
     } else {
         writer.amount("InstdAmt", requested, item.ledger)?;

@@ -1,8 +1,8 @@
-//! Repayments that an account can't pay in full: what is there is taken, if the rules ask for it and the
-//! loan's product allows it, and the rest is asked for again on later business days.
+//! Collection of repayments that an account cannot pay in full. The available funds are collected if the
+//! rules require it and the loan's product allows it. The remainder is retried on later business days.
 //!
-//! **Invariants.** Each attempt has an id that follows from the item's, the day and its number, so that a run that is
-//! stopped and begun again finds what its attempts took by asking the loan.
+//! **Invariants.** Each attempt's id is derived from the item id, the date and the attempt number, so a
+//! restarted run can query the loan for the amounts that earlier attempts collected.
 
 use super::{RunContext, RunError, SentItem};
 use crate::ledger::{ItemCommands, PaymentLedger};
@@ -13,19 +13,21 @@ use fen_book::Timestamp;
 use fen_book::loan::status::LoanStatus;
 use fen_terms::Day;
 
-/// Attempts to take what is there, where others take from the account at the same moment.
+/// The maximum number of attempts to collect the available funds when the account is being debited
+/// concurrently.
 const ATTEMPTS_MAX: u32 = 3;
 
 fn attempt_id(item: u128, on: Day, attempt: u32) -> u128 {
     FileIds::derived(item, &format!("{on} {attempt}"))
 }
 
-/// Whether a loan event took what there was of an item on a day.
+/// Returns whether a loan event is a collection attempt for an item on a given date.
 pub(crate) fn is_attempt(event: u128, item: u128, on: Day) -> bool {
     (0..ATTEMPTS_MAX).any(|attempt| attempt_id(item, on, attempt) == event)
 }
 
-/// Whether there was not enough money. A burnt id is one that was short when it was first asked.
+/// Returns whether a status means insufficient funds. An id that has already failed had insufficient funds on
+/// its first use.
 pub(crate) fn is_insufficient_funds(status: ItemStatus) -> bool {
     [LoanStatus::ExceedsCredits, LoanStatus::IdAlreadyFailed]
         .iter()
@@ -33,8 +35,8 @@ pub(crate) fn is_insufficient_funds(status: ItemStatus) -> bool {
 }
 
 impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
-    /// Takes what is there of a repayment that was short, under an id of the day's own; what such an id took before,
-    /// the loan tells.
+    /// Collects the available funds for an underfunded repayment, using ids specific to today. Amounts
+    /// collected earlier under such ids are read from the loan.
     pub(crate) fn collect(&mut self, sent_item: &SentItem) -> Result<Outcome, RunError> {
         let rule = self.job.rules.collect;
         let (item, today) = (&sent_item.item, self.planner.today);
@@ -71,7 +73,8 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         Ok(Outcome { status, timestamp, moved })
     }
 
-    /// The same for whatever is due: how much that is, the loan says each time it is asked, until nothing is.
+    /// Collects for a repayment of the full amount due. The loan determines that amount on each attempt,
+    /// until nothing is due.
     fn collect_due(&mut self, sent_item: &SentItem, ids: &[(Day, u128)], last: Day) -> Result<Outcome, RunError> {
         let (item, today, is_finished) = (&sent_item.item, self.planner.today, self.has_ended());
         let events: Vec<u128> = [sent_item.id].into_iter().chain(ids.iter().map(|(_, id)| *id)).collect();
@@ -82,7 +85,8 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
             if *on < today || collected_amounts.is_some() || is_finished {
                 continue;
             }
-            // Once something was taken, an empty account may have paid all that was due: the loan says so.
+            // After a collection, an empty account may mean that everything due was paid, which only the loan
+            // can confirm.
             if moved == 0 && self.books.available(item.debit, item.loan_id)? == Some(0) {
                 break;
             }
@@ -109,13 +113,14 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         Ok(Outcome { status: self.shortfall_status(moved, last), timestamp, moved })
     }
 
-    /// The ids of all attempts to take what an item asks for, each with its day; and the last day of any.
+    /// Returns the ids of all collection attempts for an item, each with its date, and the last retry date.
     fn attempts(&self, sent_item: &SentItem) -> (Vec<(Day, u128)>, Day) {
         let today = self.planner.today;
         let first_day = self.first_attempt_day(sent_item.item.on).min(today);
         let retries = 0..self.job.rules.collect.retry_days;
         let last = retries.fold(first_day, |day, _retry| self.business_day_after(day));
-        // A run that comes too late for its last day asks once more; one of a file that has ended only gathers.
+        // A run that starts after the last retry date tries once more. A run of a finished file only rebuilds
+        // outcomes.
         let end = if self.has_ended() { last.min(today) } else { today };
         let mut ids = Vec::new();
         let mut day = Some(first_day);
@@ -129,7 +134,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         (ids, last)
     }
 
-    /// How an item stands of which something is missing, and whether it is asked for again.
+    /// Returns the status of an item with a shortfall, and schedules a retry if one remains.
     fn shortfall_status(&mut self, moved: u128, last: Day) -> ItemStatus {
         let today = self.planner.today;
         if today < last && !self.has_ended() {
@@ -145,7 +150,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         }
     }
 
-    /// The first day on which an item of this day was asked for.
+    /// Returns the date of the first attempt for an item with the given due date.
     fn first_attempt_day(&self, on: Option<Day>) -> Day {
         let entry = self.job.entry;
         let first_on = Day::from_number(entry.file.first_on.get()).filter(|_| entry.file.first_on.get() != 0);
@@ -157,7 +162,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         self.holidays.rolled(day.plus_days(1).unwrap_or(day))
     }
 
-    /// Asks for what is missing, or for what is there.
+    /// Attempts to collect the shortfall, or the available funds.
     fn attempt(
         &mut self,
         sent_item: &SentItem,
@@ -184,19 +189,19 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     }
 }
 
-/// What an attempt came to.
+/// The result of a collection attempt.
 enum Attempt {
-    /// There is nothing to take.
+    /// No funds can be collected.
     NoFunds,
-    /// Somebody else was faster.
+    /// A concurrent debit used the funds first.
     Retry,
-    /// So much, when.
+    /// The amount collected and its timestamp.
     Collected(u128, Timestamp),
-    /// The loan takes none.
+    /// The loan rejected the repayment.
     Rejected(ItemStatus),
 }
 
-/// The day of an instant, in Greenwich.
+/// Returns the UTC date of a timestamp.
 fn day_of(timestamp: Timestamp) -> Day {
     let days = timestamp.get() / (fen_book::quantity::NANOSECONDS_PER_SECOND * 86_400);
     i32::try_from(days).ok().and_then(Day::from_number).unwrap_or(Day::MIN)

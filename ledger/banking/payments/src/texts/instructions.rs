@@ -1,10 +1,11 @@
-//! What payers wrote about standing instructions: told with every payment that one of them makes.
+//! Remittance texts of standing instructions. They are shown with every payment that an instruction makes.
 //!
-//! The registry has instructions without it. It lies in a folder for each file by which some were given, as the texts of payment files
-//! do, and on a cluster on every node. A day's file takes it over when it is made (`standing.rs`); what was erased by then is gone.
+//! The registry stores instructions without their texts. Like the texts of payment files, they are stored in
+//! one directory per submitted file, and on every node of a cluster. A day's file copies them when it is
+//! generated (`standing.rs`), so texts erased before then are omitted.
 //!
-//! **Invariants.** An instruction has the text that it was first given with.
-//! **Limits.** Which folder has an instruction is tried out, beginning with the one that had the last.
+//! **Invariants.** An instruction keeps the text that it was created with. **Limits.** An instruction is
+//! located by trying each directory, starting with the one that matched last.
 
 use super::{FILE_NAMES, RecordWriter, index, upper_half};
 use crate::encrypted::{self, PaymentFilePart};
@@ -17,37 +18,38 @@ use std::io;
 use std::path::{Path, PathBuf};
 use tempfile::TempDir;
 
-/// Who makes these files.
+/// The initiating party of the generated files.
 pub(crate) const INITIATOR: &str = "standing instructions";
 
-/// What became of a file of instructions.
+/// The result of registering a file of instructions.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct RegistrationSummary {
-    /// How many were taken.
+    /// The number of instructions created.
     pub created: u64,
-    /// How many were known already.
+    /// The number of instructions that already existed.
     pub existing: u64,
-    /// The others by their names, with the reason.
+    /// The names of the rejected instructions, each with the reason.
     pub rejected: Vec<(String, String)>,
-    /// Where what payers wrote about them lies, and the key of it.
+    /// The directory and key of their remittance texts.
     pub texts: Option<(PathBuf, u128)>,
 }
 
-/// The upper half of the keys of such folders, by which they are told from payment files'.
+/// Returns the upper half shared by the keys of these directories, which distinguishes them from payment
+/// files.
 fn key_prefix() -> u64 {
     upper_half(FileIds::new(INITIATOR, "as they were given").key())
 }
 
-/// Whether a key is of such a folder.
+/// Returns whether a key belongs to a directory of instruction texts.
 pub(crate) fn is_instruction_key(key: u128) -> bool {
     upper_half(key) == key_prefix()
 }
 
-/// Writes down what was written about instructions, while their file is read.
+/// Writes the texts of instructions while their file is being read.
 pub(crate) struct InstructionTextWriter {
-    /// The folder in which all files lie.
+    /// The root directory of all payment files.
     root: PathBuf,
-    /// Removed unless it takes its place.
+    /// A temporary directory, removed unless it is renamed into place.
     draft: TempDir,
     part: PaymentFilePart,
     writer: RecordWriter<PaymentFilePart>,
@@ -55,7 +57,7 @@ pub(crate) struct InstructionTextWriter {
 }
 
 impl InstructionTextWriter {
-    /// In a folder of its own among these.
+    /// Starts writing in a new temporary directory under the root.
     pub(crate) fn begin(root: &Path) -> io::Result<Self> {
         fs::create_dir_all(root)?;
         let draft = tempfile::Builder::new().prefix("given-").tempdir_in(root)?;
@@ -64,13 +66,14 @@ impl InstructionTextWriter {
         Ok(Self { root: root.to_owned(), draft, part, writer, items: 0 })
     }
 
-    /// Takes a block, or an item whose text is to be kept.
+    /// Appends a block, or an item whose text is to be stored.
     pub(crate) fn append(&mut self, append: &FileElement, format: Format) -> io::Result<()> {
         self.items += u64::from(matches!(append, FileElement::Item(_)));
         self.writer.append(append, format)
     }
 
-    /// Puts it in its place, durable, and gives its folder and key; nothing where no item came.
+    /// Syncs the directory and moves it into place. Returns its path and key, or `None` if no item was
+    /// written.
     pub(crate) fn finish(self) -> io::Result<Option<(PathBuf, u128)>> {
         self.writer.finish()?;
         self.part.finish()?;

@@ -1,4 +1,4 @@
-//! What payers wrote about any payment, found by the payment itself: in the files that lie here, else on the nodes of the cluster.
+//! Looks up the remittance texts of any payment, first in local files and then on the cluster's nodes.
 
 use super::instructions::is_instruction_key;
 use super::nodes::open_on_nodes;
@@ -12,27 +12,27 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// The postings of one loan event have stamps that follow each other; none has more.
+/// The maximum number of postings of one loan event. They have consecutive timestamps.
 const POSTINGS_MAX: u64 = 32;
 
-/// Stores that are open at once: those of the files that were asked last.
+/// The maximum number of open stores. The most recently used stay open.
 const OPEN_MAX: usize = 64;
 
-/// See the module.
+/// A lookup of remittance texts across all payment files. See the module documentation.
 #[derive(Debug)]
 pub struct RemittanceStore {
-    /// The files' folders, by their keys.
+    /// The directory of each file, by key.
     directories: HashMap<u128, PathBuf>,
     nodes: Option<Arc<dyn TextNodes>>,
-    /// The files of which the nodes have texts, once one was asked for that does not lie here.
+    /// The files whose texts are on the nodes. Loaded on the first lookup of a file that is not local.
     on_nodes: Option<HashSet<u128>>,
-    /// The stores that were asked last, the newest in front: statements list a file's payments in a row.
+    /// The open stores, most recently used first. Statements tend to list a file's payments consecutively.
     open: Vec<(u128, Option<Store>)>,
-    /// The files with loans, once a loan was asked for; the one that had the last in front.
+    /// The files with loans, with the last match first. Loaded on the first loan lookup.
     with_loans: Option<Vec<u128>>,
-    /// What standing instructions were given with, once one was asked for; what had the last in front.
+    /// The files of standing instruction texts, with the last match first. Loaded on first use.
     instruction_files: Option<Vec<u128>>,
-    /// The loan event whose first posting was asked for last, by loan and stamp.
+    /// The loan, timestamp and texts of the last loan event whose first posting was looked up.
     last_event: Option<(u128, u64, Option<RemittanceInfo>)>,
 }
 
@@ -49,16 +49,16 @@ impl RemittanceStore {
         }
     }
 
-    /// The same with what the nodes of a cluster keep.
+    /// Adds the nodes of a cluster as a source.
     #[must_use]
     pub fn with_nodes(self, nodes: Option<Arc<dyn TextNodes>>) -> Self {
         Self { nodes, ..self }
     }
 
-    /// What was written about an entry; nothing where it came from no file that is known here, or that was erased.
+    /// Returns the texts of a statement line, or `None` if it is not from a known file or was erased.
     pub fn for_line(&mut self, line: &StatementLine) -> Option<RemittanceInfo> {
         let transfer = &line.transfer;
-        // A file's plain payments bear its key; the postings of loans bear their loan's id.
+        // Plain payments carry their file's key, whereas loan postings carry the loan id.
         if loan_posting(transfer).is_some() {
             return self.for_loan_posting(line);
         }
@@ -66,7 +66,8 @@ impl RemittanceStore {
         (key != 0 && self.has(key)).then(|| self.in_file(key, |store| store.find(id)))?
     }
 
-    /// The first posting of a loan event has the event's id, from which its item's is known; the others have ids of the bank's.
+    /// Returns the texts of a loan posting. An event's first posting has the event's id, which identifies the
+    /// item. Its other postings have bank-generated ids.
     fn for_loan_posting(&mut self, line: &StatementLine) -> Option<RemittanceInfo> {
         let transfer = &line.transfer;
         let (id, loan, timestamp) = (transfer.id.get(), transfer.user_data_128, transfer.timestamp.get());
@@ -93,7 +94,7 @@ impl RemittanceStore {
         found
     }
 
-    /// What was written about a standing instruction when it was given.
+    /// Returns the texts with which a standing instruction was created.
     pub fn for_instruction(&mut self, name: &str) -> Option<RemittanceInfo> {
         let instruction = Item { end_to_end_id: name.to_owned(), ..Item::default() };
         let mut instruction_files = self.instruction_files.take().unwrap_or_else(|| self.instruction_file_keys());
@@ -117,12 +118,13 @@ impl RemittanceStore {
     fn files_with_loans(&self) -> Vec<u128> {
         let local = self.directories.iter().filter(|(_, directory)| directory.join(HAS_LOANS).exists());
         let mut keys: HashSet<u128> = local.map(|(key, _)| *key).collect();
-        // Without them a statement has fewer texts, and is right otherwise.
+        // If the nodes are unreachable, the statement has fewer texts but is otherwise correct.
         keys.extend(self.nodes.iter().flat_map(|nodes| nodes.keys(true).unwrap_or_default()));
         keys.into_iter().collect()
     }
 
-    /// Whether there are texts of a file: what else bears a number in the same field is passed by without a question.
+    /// Returns whether a file has texts, so that other values in the same field are skipped without a
+    /// request.
     pub(super) fn has(&mut self, key: u128) -> bool {
         if self.directories.contains_key(&key) {
             return true;

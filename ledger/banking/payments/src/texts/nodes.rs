@@ -1,7 +1,7 @@
-//! Texts that every node of a cluster keeps, so that a statement tells them wherever it is asked for.
+//! Texts replicated to every node of a cluster, so that a statement includes them wherever it is requested.
 //!
-//! The nodes keep bytes by a file's key, and know nothing of them: here they are the two files of its store, one behind the other,
-//! and the length of the first. They are read in pages.
+//! Nodes store opaque bytes under a file's key. The bytes are the two files of its store concatenated,
+//! followed by the length of the first. They are read in pages.
 
 use super::store::{ByteSource, Store};
 use super::{HAS_LOANS, FILE_NAMES};
@@ -16,17 +16,17 @@ use std::io::{self, BufReader, Read};
 use std::path::Path;
 use std::sync::Arc;
 
-/// The longest piece that is sent.
+/// The maximum size of an uploaded chunk.
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// Bytes that are read at once, and how many times so many are kept.
+/// The size of one read. `PAGES_MAX` such pages are cached.
 const PAGE_BYTES: usize = 64 << 10;
 const PAGES_MAX: usize = 32;
 
-/// Says in a file's folder that all nodes have its texts.
+/// A marker file which records that all nodes have the texts of this directory.
 const REPLICATED_MARKER: &str = "texts.shared";
 
-/// Gives the texts of a file to all nodes, unless they have them; names those that don't take them.
+/// Uploads a file's texts to all nodes, unless already done. Returns the nodes that failed to store them.
 pub(crate) fn replicate(
     directory: &Path,
     key: u128,
@@ -63,8 +63,8 @@ pub(crate) fn replicate(
     Ok(Ok(missing))
 }
 
-/// Erases on all nodes what was written in a file, or about one payment of it; names the nodes that can't be asked, and says whether
-/// there was something.
+/// Erases the texts of a file, or of one of its payments, on all nodes. Returns the unreachable nodes and
+/// whether any texts existed.
 pub(crate) fn erase_on_nodes(
     nodes: &Arc<dyn TextNodes>,
     file_ids: FileIds,
@@ -83,7 +83,7 @@ pub(crate) fn erase_on_nodes(
     Ok((missing, !spans.is_empty()))
 }
 
-/// The store of a file that the nodes have.
+/// Opens a file's store from the copy on the nodes.
 pub(super) fn open_on_nodes(nodes: &Arc<dyn TextNodes>, file_ids: FileIds) -> Option<Store> {
     let key = file_ids.key();
     let (_, size) = nodes.read(key, 0, 0).ok()?;
@@ -94,7 +94,7 @@ pub(super) fn open_on_nodes(nodes: &Arc<dyn TextNodes>, file_ids: FileIds) -> Op
     if length > size - 8 { None } else { Store::new(parts.map(ByteSource::Nodes), file_ids).ok() }
 }
 
-/// A part of what the nodes keep of a file.
+/// A byte range of a file's data on the nodes.
 #[derive(Debug)]
 pub(super) struct NodeTextPart {
     nodes: Arc<dyn TextNodes>,

@@ -1,7 +1,8 @@
-//! Payments by what their payers wrote: a walk through the texts of files, the latest first.
+//! Searches payments by remittance text, by scanning the texts of files from newest to oldest.
 //!
-//! There is no index of words: it would be one more place from which a payment's texts had to be erased. A walk reads so much at once
-//! and says where the next one begins; the texts of a day's payments are passed in some hundredths of a second.
+//! There is no full-text index, because it would be one more place from which a payment's texts must be
+//! erased. A scan reads a bounded amount and returns a cursor for the next one. Scanning a day's payments
+//! takes a few hundredths of a second.
 
 use super::store::{OffsetReader, Store};
 use super::lookup::RemittanceStore;
@@ -9,25 +10,25 @@ use super::{BLOCK, TextRecord, RemittanceInfo, length, try_read_exact, decode_re
 use regex::bytes::{Regex, RegexBuilder};
 use std::io::{self, BufReader, Read as _};
 
-/// Bytes that one walk reads, and payments that it finds, at most.
+/// The maximum number of bytes that one scan reads. `RESULTS_MAX` limits its results.
 const SCAN_BYTES_MAX: u64 = 32 << 20;
 const RESULTS_MAX: usize = 50;
-/// Words that are looked for; more are passed by.
+/// The maximum number of search terms. Further terms are ignored.
 const TERMS_MAX: usize = 8;
 
-/// What is looked for: words that all stand in the texts of a payment, in any order, in capitals or not.
+/// Search terms that must all occur in a payment's texts, in any order, ignoring case.
 #[derive(Clone, Debug)]
 pub struct SearchTerms(Vec<Regex>);
 
 impl SearchTerms {
-    /// `None` where there is no word.
+    /// Parses search terms. Returns `None` if there are none.
     pub fn parse(text: &str) -> Option<Self> {
         let term = |term: &str| RegexBuilder::new(&regex::escape(term)).case_insensitive(true).build().ok();
         let terms: Vec<Regex> = text.split_whitespace().take(TERMS_MAX).filter_map(term).collect();
         (!terms.is_empty()).then_some(Self(terms))
     }
 
-    /// Which of them stand here, a bit for each.
+    /// Returns a bitmask of the terms that occur in `bytes`.
     fn match_mask(&self, bytes: &[u8]) -> u32 {
         let bit = |(index, pattern): (usize, &Regex)| u32::from(pattern.is_match(bytes)) << index;
         self.0.iter().enumerate().map(bit).sum()
@@ -38,26 +39,26 @@ impl SearchTerms {
     }
 }
 
-/// Where a walk goes on: a file by its key, and a place in its texts.
+/// A search cursor: a file's key and an offset in its texts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SearchCursor {
-    /// The file.
+    /// The file's key.
     pub key: u128,
-    /// From where on.
+    /// The offset at which to resume.
     pub offset: u64,
 }
 
-/// Payments that were found by what was written.
+/// The payments that match a text search.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct TextSearchPage {
-    /// Each with the id under which the books know it, if it was made.
+    /// The matches, each with the id that the payment has in the ledger if it was executed.
     pub payments: Vec<(u128, RemittanceInfo)>,
-    /// Where the next walk begins; nothing at the end.
+    /// The cursor of the next scan, or `None` at the end.
     pub next: Option<SearchCursor>,
 }
 
 impl RemittanceStore {
-    /// Looks through the texts of these files, in this order, from a place on.
+    /// Searches the texts of these files in order, starting at a cursor.
     pub fn search(&mut self, terms: &SearchTerms, files: &[u128], from: Option<SearchCursor>) -> TextSearchPage {
         let (mut results, mut budget_bytes) = (TextSearchPage::default(), SCAN_BYTES_MAX);
         let start = from.and_then(|from| files.iter().position(|key| *key == from.key)).unwrap_or(0);
@@ -70,7 +71,7 @@ impl RemittanceStore {
             if !self.has(*key) {
                 continue;
             }
-            // A file whose texts cannot be read is passed by, as in a statement.
+            // Skip a file whose texts cannot be read, as statements do.
             let scanned =
                 self.in_file(*key, |store| store.scan(terms, offset, &mut budget_bytes, &mut results.payments).map(Some));
             if let Some(Some(offset)) = scanned {
@@ -83,7 +84,7 @@ impl RemittanceStore {
 }
 
 impl Store {
-    /// Looks at the records from a place on; where it stopped, if that was not the end.
+    /// Scans records from an offset. Returns the offset at which it stopped, or `None` at the end.
     fn scan(
         &mut self,
         terms: &SearchTerms,

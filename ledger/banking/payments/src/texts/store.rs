@@ -1,4 +1,4 @@
-//! Look-ups in the texts of one payment file, wherever its bytes are.
+//! Lookups in the texts of one payment file, stored locally or on cluster nodes.
 
 use super::nodes::NodeTextPart;
 use super::{
@@ -14,7 +14,7 @@ use fen_terms::Day;
 use std::io::{self, Read};
 use std::path::Path;
 
-/// Bytes that are read at places: of a file here, or of what the nodes of a cluster keep.
+/// A random-access byte source: a local file, or data on the nodes of a cluster.
 #[derive(Debug)]
 pub(super) enum ByteSource {
     File(FileContent),
@@ -37,7 +37,7 @@ impl ByteSource {
     }
 }
 
-/// Reads from a place on.
+/// A sequential reader that starts at an offset.
 pub(super) struct OffsetReader<'a>(pub(super) &'a ByteSource, pub(super) u64);
 
 impl Read for OffsetReader<'_> {
@@ -48,22 +48,22 @@ impl Read for OffsetReader<'_> {
     }
 }
 
-/// The store of one file, open for look-ups.
+/// One file's text store, opened for lookups.
 #[derive(Debug)]
 pub(crate) struct Store {
     pub(super) texts: ByteSource,
     index: ByteSource,
     pub(super) file_ids: FileIds,
-    /// Where the first record begins.
+    /// The offset of the first record.
     pub(super) first_offset: u64,
-    /// Behind the record that was read last: most likely the next one that is asked for.
+    /// The offset after the last record read, which is the most likely next lookup.
     next_offset: u64,
-    /// The block that was read last, and where it is.
+    /// The offset and contents of the last block read.
     block: Option<(u64, RemittanceInfo)>,
 }
 
 impl Store {
-    /// Of a file that lies here.
+    /// Opens the store of a local file.
     pub(crate) fn open(directory: &Path, file_ids: FileIds) -> io::Result<Self> {
         let [texts, index] = FILE_NAMES.map(|name| encrypted::open(&directory.join(name)));
         Self::new([ByteSource::File(texts?), ByteSource::File(index?)], file_ids)
@@ -74,7 +74,7 @@ impl Store {
         Ok(Self { texts, index, file_ids, first_offset, next_offset: first_offset, block: None })
     }
 
-    /// What was written about a payment; nothing where it is another file's, or was erased.
+    /// Looks up a payment's texts. Returns `None` if the payment belongs to another file or was erased.
     pub(crate) fn find(&mut self, payment_id: u128) -> io::Result<Option<RemittanceInfo>> {
         match self.item(payment_id)? {
             Some(item) => self.with_block(item).map(Some),
@@ -82,8 +82,8 @@ impl Store {
         }
     }
 
-    /// What was written about a repayment of a loan that was taken in parts, or on a later day than its file asked for it. What
-    /// took the money has an id that follows from the item's and the day.
+    /// Looks up the texts of a loan repayment that was collected in parts or after its requested date. The
+    /// collecting event's id is derived from the item id and the date.
     pub(super) fn find_collected(&mut self, event: u128, loan: u128, on: Day) -> io::Result<Option<RemittanceInfo>> {
         for offset in self.offsets(upper_half(loan_index_key(self.file_ids, loan)))? {
             if let Some((TextRecord::Item(item), _)) = self.read(offset)?
@@ -96,7 +96,7 @@ impl Store {
         Ok(None)
     }
 
-    /// The record of a payment. Most likely it is the one behind the last.
+    /// Looks up a payment's record, first trying the one after the last record read.
     fn item(&mut self, payment_id: u128) -> io::Result<Option<ItemRecord>> {
         if let Some(found) = self.item_at(self.next_offset, payment_id)? {
             return Ok(Some(found));
@@ -136,7 +136,7 @@ impl Store {
         Ok(self.block.as_ref().map(|(_, block)| block))
     }
 
-    /// The item's record at a place, if it is the one that is wanted; a block's record is passed by.
+    /// Returns the item record at an offset if it has the requested id. Skips a block record.
     fn item_at(&mut self, offset: u64, payment_id: u128) -> io::Result<Option<ItemRecord>> {
         let mut read = self.read(offset)?;
         if let Some((TextRecord::Block(_), end)) = read {
@@ -150,7 +150,8 @@ impl Store {
         Ok(Some(item))
     }
 
-    /// The record at a place, and where it ends; nothing where none begins there, or it was erased.
+    /// Reads the record at an offset and returns it with its end offset. Returns `None` if no record starts
+    /// there or it was erased.
     fn read(&self, offset: u64) -> io::Result<Option<(TextRecord, u64)>> {
         let mut header = [0; 8];
         if !try_read_exact(&mut OffsetReader(&self.texts, offset), &mut header)? {
@@ -166,7 +167,7 @@ impl Store {
         Ok(decode_record(&bytes).map(|record| (record, end)))
     }
 
-    /// Where the index says that records of this name lie.
+    /// Returns the record offsets that the index lists for a key.
     fn offsets(&self, key: u64) -> io::Result<Vec<u64>> {
         let entries = self.index.size() / ENTRY_BYTES as u64;
         let mut offsets = Vec::new();
@@ -198,8 +199,9 @@ impl Store {
         Ok((u64::from_le_bytes(word(0)), u64::from_le_bytes(word(8))))
     }
 
-    /// Where the texts of a payment lie, and of those that share its id, and how many bytes they have: what is overwritten to erase them.
-    /// They are found again when that was done, for a node that was away then.
+    /// Returns the offset and length of the texts of a payment and of those that share its id. Erasure
+    /// overwrites these spans. They can still be found afterwards, so that erasure can be repeated for a node
+    /// that was down.
     pub(super) fn spans(&self, payment_id: u128) -> io::Result<Vec<(u64, u64)>> {
         let mut spans = Vec::new();
         for offset in self.offsets(upper_half(payment_id))? {
@@ -220,7 +222,8 @@ impl Store {
     }
 }
 
-/// Overwrites what was written about a payment; says whether the file has it, erased before or not.
+/// Overwrites a payment's texts. Returns whether the file contains the payment, even if it was already
+/// erased.
 pub(crate) fn erase(directory: &Path, file_ids: FileIds, payment_id: u128) -> io::Result<bool> {
     let spans = Store::open(directory, file_ids)?.spans(payment_id)?;
     for (offset, size) in &spans {

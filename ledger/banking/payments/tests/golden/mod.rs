@@ -1,7 +1,8 @@
-//! Golden files: what Fen answers in each form, byte for byte, for bankers to read.
+//! Golden files: Fen's exact responses in each format, readable by bankers.
 //!
-//! One pain.001 of six payments goes to a book on paper, whose clock moves by a second a command. The answers lie in
-//! this folder; `FEN_BLESS=1 cargo test -p fen-payments golden` writes them anew, to be reviewed like code.
+//! One pain.001 with six payments is submitted to an in-memory book whose clock advances one second per
+//! command. The expected responses are in this directory. `FEN_BLESS=1 cargo test -p fen-payments golden`
+//! regenerates them; review the changes like code.
 
 use fen_book::batches::{BatchEntry, BatchOrder, BatchReply, Instruction, Instructions, Which};
 use fen_book::loan::command::{LoanCommand, LoanReply};
@@ -26,14 +27,14 @@ use std::path::{Path, PathBuf};
 
 const SECOND: u64 = 1_000_000_000;
 
-/// Nine in the morning of 2 March 2026.
+/// 09:00 on 2 March 2026.
 const OPENS_AT: u64 = 1_772_442_000 * SECOND;
 
 const CREATED: &str = "2026-03-02T09:00:00Z";
 
 const WRONG_REPLY: &str = "a command is answered in its own kind";
 
-/// A book without a ledger around it.
+/// A bare `Book` without a surrounding ledger.
 struct InMemoryBooks(RefCell<Book>);
 
 impl InMemoryBooks {
@@ -117,7 +118,7 @@ fn account(id: u128, flags: AccountFlags) -> Account {
     }
 }
 
-/// A bank on its first day: a treasury, a borrower with an account, and a customer with ten yuan.
+/// Returns a bank on its first day, with a treasury, a borrower's account and a customer with ten yuan.
 fn bank() -> InMemoryBooks {
     let bank = InMemoryBooks(RefCell::new(Book::new()));
     let no_overdraft = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
@@ -218,7 +219,7 @@ fn statements_and_notifications_match_golden_files() {
     let first = Statement {
         account: account(77, AccountFlags::NONE),
         opening: Some(balances(500, 2_500)),
-        // Whatever came since: the closing balance is the one after the last entry that is told.
+        // Later postings are ignored: the closing balance is the balance after the last reported entry.
         closing: Some(balances(9_999, 9_999)),
         lines: vec![line(3, (9, 77), (100_000, 500, 102_500)), line(5, (77, 12), (2_075, 2_575, 102_500))],
         next: None,
@@ -263,10 +264,10 @@ fn started_day_is_registered_by_the_next_process() {
         cancelled_by: String::new(),
     };
     bank.registry(&BatchOrder::Instruct(Box::new(instruction))).unwrap();
-    // The run that began the first day ended before its file was entered.
+    // The run that started the first day ended before it registered that day's file.
     bank.registry(&BatchOrder::Begin { day: day("2026-03-01") }).unwrap();
     let today = Day::parse("2026-03-02").unwrap();
-    // The second desk is on another machine: it makes the last day's file anew.
+    // The second store is on another machine and recreates the last day's file.
     let stores = ["here", "there"].map(|name| FileStore::new(dir.path().join(name)));
     for (store, expected_files) in stores.iter().zip([2, 1]) {
         let next = standing::enter_days(&bank, store, &mut store.payer_texts(), (&rules, ""), today).unwrap();

@@ -1,9 +1,9 @@
-//! What stands around the digits of an amount: signs, parentheses, currencies, and words for credit and debit.
+//! Prefixes and suffixes of an amount: signs, parentheses, currencies, and credit and debit markers.
 
 use super::AmountErrorKind;
 use std::borrow::Cow;
 
-/// Signs of currencies and the currencies that use them.
+/// Currency symbols and the currencies that use them.
 const SYMBOLS: [(&str, &[&str]); 34] = [
     ("US$", &["USD"]),
     ("R$", &["BRL"]),
@@ -48,31 +48,31 @@ const SYMBOLS: [(&str, &[&str]); 34] = [
     ("kr", &["SEK", "NOK", "DKK", "ISK"]),
 ];
 
-/// Words behind an amount that credit the account, and words that debit it, in capitals.
+/// Trailing markers for credits and for debits, in upper case.
 const CREDIT_MARKS: [&str; 5] = ["CR.", "CR", "C", "H", "贷"];
 const DEBIT_MARKS: [&str; 6] = ["DR.", "DR", "DB", "D", "S", "借"];
 
-/// Every minus that printers and spreadsheets use.
+/// All minus characters that typesetters and spreadsheets use.
 const MINUSES: [char; 7] = ['-', '\u{2212}', '\u{2013}', '\u{2010}', '\u{2011}', '\u{2012}', '\u{fe63}'];
 
-/// Which way a word beside the amount points.
+/// The direction given by a credit or debit marker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum SignMark {
     Credit,
     Debit,
 }
 
-/// A currency beside an amount.
+/// A currency code or symbol next to an amount.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum CurrencyMark<'t> {
     Code(&'t str),
     Symbol(&'static [&'static str]),
 }
 
-/// An amount taken apart.
+/// An amount split into its number and its affixes.
 #[derive(Debug)]
 pub(super) struct Affixes<'t> {
-    /// Digits, and what stands between them.
+    /// The digits and their separators.
     pub(super) number: &'t str,
     /// CR or DR.
     pub(super) mark: Option<SignMark>,
@@ -81,7 +81,7 @@ pub(super) struct Affixes<'t> {
     currency: Option<CurrencyMark<'t>>,
 }
 
-/// Full-width characters, as Chinese and Japanese spreadsheets have them, as the plain ones.
+/// Converts full-width characters, as used in Chinese and Japanese spreadsheets, to their standard forms.
 pub(super) fn converted(text: &str) -> Cow<'_, str> {
     if text.is_ascii() {
         return Cow::Borrowed(text);
@@ -118,7 +118,8 @@ impl<'t> Affixes<'t> {
         Ok(affixes)
     }
 
-    /// One sign at most, where a minus beside DR says the same again, and one beside CR the contrary.
+    /// Returns whether the amount is negative. At most one sign is allowed; a minus is redundant with DR and
+    /// conflicts with CR.
     pub(super) fn is_negative(&self) -> Result<bool, AmountErrorKind> {
         match (self.minuses, self.pluses, self.mark) {
             (0, 0 | 1, None | Some(SignMark::Credit)) => Ok(false),
@@ -127,7 +128,7 @@ impl<'t> Affixes<'t> {
         }
     }
 
-    /// Whether what stands beside the amount may mean this currency.
+    /// Returns whether the currency affix, if any, can denote this currency.
     pub(super) fn matches_currency(&self, code: &str) -> bool {
         match self.currency {
             None => true,
@@ -215,18 +216,18 @@ fn strip_suffix_ignore_case<'t>(text: &'t str, affix: &str) -> Option<&'t str> {
     end.eq_ignore_ascii_case(affix).then_some(rest)
 }
 
-/// So that `D` is no mark where it ends `USD`.
+/// Prevents the `D` at the end of `USD` from being read as a marker.
 fn ends_in_non_letter(text: &str) -> bool {
     text.trim_end().ends_with(|character: char| !character.is_alphabetic())
 }
 
-/// What is left of a longer word, `NaN` for one, is no amount.
+/// Detects the remainder of a longer word, such as `NaN`, which is not an amount.
 fn starts_or_ends_with_letter(text: &str) -> bool {
     let is_letter = |character: char| character.is_alphabetic();
     text.is_empty() || text.starts_with(is_letter) || text.ends_with(is_letter) && !ends_in_mark(text)
 }
 
-/// `12.50 USD DR`, `USD 12.50 DR`.
+/// Matches forms such as `12.50 USD DR` and `USD 12.50 DR`.
 fn ends_in_mark(text: &str) -> bool {
     CREDIT_MARKS.iter().chain(&DEBIT_MARKS).any(|affix| strip_suffix_ignore_case(text, affix).is_some_and(ends_in_non_letter))
 }

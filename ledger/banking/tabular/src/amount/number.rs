@@ -1,18 +1,19 @@
-//! The digits of an amount and what stands between them: which sign groups, which one stands before the decimals.
+//! Parses the digits of an amount and decides which separators group thousands and which one marks the
+//! decimals.
 
 use super::{AmountFormat, AmountErrorKind, MINOR_MAX, SeparatorName};
 
-/// Digits and signs of an amount, without minus and currency.
+/// The digits and separators of an amount, without sign and currency.
 #[derive(Debug)]
 pub(super) struct ParsedNumber<'t> {
     text: &'t str,
-    /// For each sign between digits, what it is and how many digits stand behind it, up to the next.
+    /// Each separator, with the number of digits between it and the next one.
     separators: Vec<(char, usize)>,
-    /// Digits before the first sign.
+    /// The number of digits before the first separator.
     leading_digits: usize,
 }
 
-/// Every space and every apostrophe as one of its kind.
+/// Classifies a separator, normalising all kinds of spaces and apostrophes.
 fn normalize_separator(character: char) -> Option<char> {
     match character {
         '.' | ',' => Some(character),
@@ -37,7 +38,7 @@ impl<'t> ParsedNumber<'t> {
                 number.separators.push((separator, 0));
             }
         }
-        // Digits may be missing on one side only: `.75`, `5.`
+        // Digits may be omitted on only one side: `.75`, `5.`
         let is_bare = |(index, (separator, digits)): (usize, &(char, usize))| {
             *digits == 0 && (index + 1 < number.separators.len() || !matches!(separator, '.' | ','))
         };
@@ -49,7 +50,7 @@ impl<'t> ParsedNumber<'t> {
         Ok(number)
     }
 
-    /// The decimal sign that the text gives away: that of `1,50`, and of `1.234.567` although it is not there.
+    /// Infers the decimal separator from the text. It is present in `1,50` and implied in `1.234.567`.
     pub(super) fn infer_decimal_separator(&self) -> Option<char> {
         let (last, digits) = self.separators.last().copied().filter(|(last, _)| matches!(last, '.' | ','))?;
         let is_repeated = self.separators.iter().filter(|(separator, _)| *separator == last).count() > 1;
@@ -60,7 +61,8 @@ impl<'t> ParsedNumber<'t> {
         }
     }
 
-    /// In a number with thousands signs one to three digits stand before the first, and no zero before them.
+    /// Returns whether the leading digits can be a thousands group: one to three digits without a leading
+    /// zero.
     fn has_valid_leading_group(&self) -> bool {
         (1..=3).contains(&self.leading_digits) && !self.text.starts_with('0')
     }
@@ -78,14 +80,14 @@ impl<'t> ParsedNumber<'t> {
         self.value(decimals, format.decimals)
     }
 
-    /// Which sign stands before the decimals, as stated or told, unless another reading is as good.
+    /// Returns the configured or inferred decimal separator, or an error if the text is ambiguous.
     fn decimal_separator(&self, format: &AmountFormat) -> Result<Option<char>, AmountErrorKind> {
         let [(separator @ ('.' | ','), 3)] = self.separators[..] else {
             return Ok(format
                 .decimal
                 .or_else(|| self.infer_decimal_separator().filter(|inferred| Some(*inferred) != format.thousands)));
         };
-        // One sign before three digits: `1.250`.
+        // A single separator followed by three digits: `1.250`.
         let has_no_decimals = format.decimals == 0 && format.decimal != Some(separator);
         if format.thousands == Some(separator) || (has_no_decimals && self.has_valid_leading_group()) {
             return Ok(None);
@@ -97,7 +99,7 @@ impl<'t> ParsedNumber<'t> {
         Err(AmountErrorKind::Ambiguous(SeparatorName(separator)))
     }
 
-    /// Groups of three; or, as in India, of two before the last.
+    /// Checks for groups of three digits, or Indian-style groups of two before the last.
     fn check_groups(&self, groups: &[(char, usize)]) -> Result<(), AmountErrorKind> {
         let Some(((separator, last), before)) = groups.split_last() else { return Ok(()) };
         let is_uniform = before.iter().all(|(other, _)| other == separator);
@@ -109,7 +111,7 @@ impl<'t> ParsedNumber<'t> {
         Err(AmountErrorKind::Grouping(SeparatorName(*separator)))
     }
 
-    /// The digits as a number of minor units; `written` of them are decimals.
+    /// Converts the digits to minor units. The last `written` digits are decimal places.
     fn value(&self, written: usize, decimals: u8) -> Result<i128, AmountErrorKind> {
         let decimals = usize::from(decimals);
         let digits = self.text.bytes().filter(u8::is_ascii_digit);
@@ -134,7 +136,7 @@ impl<'t> ParsedNumber<'t> {
     }
 }
 
-/// `1.23E+05`, as spreadsheets show what is long.
+/// Detects scientific notation such as `1.23E+05`, which spreadsheets use for long numbers.
 fn is_scientific(text: &str) -> bool {
     let parts = text.split_once(['e', 'E']);
     let is_number = |text: &str| {

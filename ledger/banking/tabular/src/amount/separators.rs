@@ -1,32 +1,33 @@
-//! Which decimal sign a file has, told from all its amounts.
+//! Infers a file's decimal separator from all of its amounts.
 
 use super::affix::{Affixes, converted};
 use super::number::ParsedNumber;
 
-/// The signs of a file's amounts.
+/// The separators used by a file's amounts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Separators {
-    /// Before the decimals.
+    /// The decimal separator.
     pub decimal: char,
-    /// Between thousands: the other of point and comma.
+    /// The thousands separator: whichever of point and comma is not the decimal separator.
     pub thousands: char,
 }
 
 impl Separators {
-    /// The signs of a file with this decimal sign.
+    /// Returns the separators of a file with this decimal separator.
     pub const fn of(decimal: char) -> Self {
         Self { decimal, thousands: if decimal == ',' { '.' } else { ',' } }
     }
 }
 
 impl Separators {
-    /// A number that a file with these signs has, with a point and nothing between thousands; `None` where it is written otherwise.
+    /// Normalises a number to a decimal point and no thousands separators. Returns `None` if it does not use
+    /// these separators.
     pub fn normalize(self, text: &str) -> Option<String> {
         let text = converted(text);
         let (integer_part, fraction) = text.trim().split_once(self.decimal).unwrap_or((text.trim(), ""));
         let digits = integer_part.trim_start_matches(['-', '+']);
         let is_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-        // Also a space, of whatever width.
+        // A space of any width is also accepted as a thousands separator.
         let thousands = digits.chars().find(|character| character.is_whitespace()).unwrap_or(self.thousands);
         let mut groups = digits.split(thousands);
         let leading_group = groups.next().unwrap_or_default();
@@ -39,7 +40,8 @@ impl Separators {
     }
 }
 
-/// What the amounts of a file have shown so far: `12,50` tells that `1.250` beside it is more than a thousand.
+/// Collects evidence about a file's separators. For example, `12,50` shows that `1.250` in the same file is
+/// more than a thousand.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct SeparatorDetector {
     point: Option<String>,
@@ -47,7 +49,7 @@ pub struct SeparatorDetector {
 }
 
 impl SeparatorDetector {
-    /// Takes an amount in; what is none, and what may be read either way, tells nothing.
+    /// Examines one amount. Invalid and ambiguous values are ignored.
     pub fn observe(&mut self, text: &str) {
         if self.point.is_some() && self.comma.is_some() {
             return;
@@ -65,10 +67,10 @@ impl SeparatorDetector {
         }
     }
 
-    /// The signs that all amounts agree on; `None` where none has told any.
+    /// Returns the separators that all amounts agree on, or `None` if no amount revealed them.
     ///
     /// # Errors
-    /// Where some have a decimal point and others a decimal comma: one of each.
+    /// Returns one example of each if some amounts use a decimal point and others a decimal comma.
     pub fn separators(&self) -> Result<Option<Separators>, [&str; 2]> {
         match (&self.point, &self.comma) {
             (None, None) => Ok(None),

@@ -1,23 +1,23 @@
-//! Where the header is and what stands between cells, told from a file's beginning.
+//! Detects the header row and the delimiter from the start of a file.
 
 use super::{HeaderRow, TableConfig, count_matching_names};
 use crate::name::folded;
 use csv::{ReaderBuilder, StringRecord};
 
-/// The first of equals is taken: a comma may as well stand before decimals.
+/// Candidate delimiters. Ties go to the earliest, because a comma may also be a decimal separator.
 const DELIMITERS: [u8; 4] = [b';', b'\t', b'|', b','];
 
-/// Rows looked at; titles are shorter.
+/// The number of rows examined. Title sections are shorter than this.
 const ROWS_MAX: usize = 64;
 
-/// What was found.
+/// The detected layout of a file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct TableLayout {
-    /// Between cells.
+    /// The cell delimiter.
     pub(super) delimiter: u8,
-    /// The bytes of a line that only says so, as Excel has it: `sep=;`.
+    /// The length in bytes of an Excel-style delimiter declaration line: `sep=;`.
     pub(super) skipped_bytes: usize,
-    /// Rows with something in them before the header.
+    /// The number of non-empty rows before the header.
     pub(super) header_index: usize,
 }
 
@@ -34,7 +34,8 @@ pub(super) fn find(head: &[u8], config: &TableConfig) -> TableLayout {
     for delimiter in candidates {
         let rows = rows(head, delimiter, config.quote);
         let (header, names) = header(&rows, config);
-        // Without names to go by, a stated delimiter holds, and else the one that makes most columns everywhere.
+        // If no names match, a configured delimiter wins. Otherwise the one that consistently yields the most
+        // columns does.
         let width = if config.delimiter.is_some() { 0 } else { width(&rows[header.min(rows.len())..]) };
         let score = DelimiterScore { names, width };
         if score > best.1 {
@@ -44,7 +45,7 @@ pub(super) fn find(head: &[u8], config: &TableConfig) -> TableLayout {
     best.0
 }
 
-/// How well a delimiter fits: the names of the header that it gives, then the columns.
+/// The score of a delimiter: the number of header names that it yields, then the number of columns.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 struct DelimiterScore {
     names: usize,
@@ -62,7 +63,7 @@ fn separator_line(head: &[u8]) -> Option<(u8, usize)> {
     (prefix.eq_ignore_ascii_case(b"sep=") && is_only).then_some((delimiter, length))
 }
 
-/// The first rows that have something in them.
+/// Returns the first non-empty rows.
 fn rows(head: &[u8], delimiter: u8, quote: u8) -> Vec<StringRecord> {
     let mut reader = ReaderBuilder::new();
     let reader = reader.delimiter(delimiter).quote(quote).has_headers(false).flexible(true).from_reader(head);
@@ -70,7 +71,7 @@ fn rows(head: &[u8], delimiter: u8, quote: u8) -> Vec<StringRecord> {
     reader.into_records().map_while(Result::ok).filter(is_non_empty).take(ROWS_MAX).collect()
 }
 
-/// The row with most of the names asked for, the first of several, and how many it has.
+/// Returns the index of the first row with the most requested names, and the number of names that it has.
 fn header(rows: &[StringRecord], config: &TableConfig) -> (usize, usize) {
     if config.header == HeaderRow::None {
         return (0, 0);
@@ -86,7 +87,7 @@ fn header(rows: &[StringRecord], config: &TableConfig) -> (usize, usize) {
     best
 }
 
-/// Columns that at least three rows of four have, header and totals aside.
+/// Returns the column count reached by at least three quarters of the rows, which ignores headers and totals.
 fn width(rows: &[StringRecord]) -> usize {
     let mut widths: Vec<usize> = rows.iter().map(StringRecord::len).collect();
     widths.sort_unstable();

@@ -1,33 +1,34 @@
-//! Quotes that swallow rows: a cell that begins with a quote and does not end with one goes on to the next quote, lines later, or to the
-//! end of the file. The rows between are no rows then, and nobody would miss them.
+//! Detects quotes that swallow rows. A cell with an opening quote but no closing one extends to the next
+//! quote, possibly many lines later, or to the end of the file. The rows in between would be lost silently.
 //!
-//! A text of several lines in a cell that is quoted as it should be is none of this. It is told from rows by its lines: rows have the
-//! columns of the record that they stand in, numbers where that has numbers, and no blanks behind delimiters.
+//! Correctly quoted multi-line text is not affected. It is distinguished from rows by the shape of its lines:
+//! rows have as many columns as the enclosing record, numbers in the same columns, and no spaces after
+//! delimiters.
 
-/// What a record lies between, as it stands in the file.
+/// The raw bytes of a record as they appear in the file.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RawRecord<'r> {
-    /// Its bytes, with any line ends before it.
+    /// The record's bytes, including any preceding line endings.
     pub(super) bytes: &'r [u8],
     pub(super) delimiter: u8,
     pub(super) quote: u8,
 }
 
-/// A cell in quotes, by its places in the record.
+/// The offsets of a quoted cell within its record.
 struct QuotedCell {
-    /// Behind the quote that opens it.
+    /// The offset after the opening quote.
     begin: usize,
-    /// At the quote that closes it; at the end where none does.
+    /// The offset of the closing quote, or the end of the record if there is none.
     end: usize,
     is_closed: bool,
 }
 
-/// What a cell looks like.
+/// The apparent type of a cell's content.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum CellShape {
-    /// An amount, an account, a day.
+    /// An amount, an account number or a date.
     Number,
-    /// One word with digits in it: `B17`.
+    /// A single word that contains digits: `B17`.
     Code,
     Text,
 }
@@ -46,7 +47,7 @@ impl CellShape {
 }
 
 impl RawRecord<'_> {
-    /// Where the quote stands that swallows rows, and what is wrong with its cell.
+    /// Returns the offset of a quote that swallows rows, and a description of the problem with its cell.
     pub(super) fn error(self) -> Option<(usize, &'static str)> {
         let cells = self.quoted_cells();
         let open = cells.iter().find(|cell| {
@@ -60,7 +61,7 @@ impl RawRecord<'_> {
         Some((with_rows.begin - 1, "has whole rows between its quotes"))
     }
 
-    /// Cells in quotes, as the reader of the table takes them apart.
+    /// Returns the quoted cells, split the same way as by the table reader.
     fn quoted_cells(self) -> Vec<QuotedCell> {
         let (mut cells, mut offset) = (Vec::new(), 0);
         while offset < self.bytes.len() {
@@ -71,7 +72,7 @@ impl RawRecord<'_> {
                 cells.push(QuotedCell { begin, end, is_closed });
                 offset = end + 1;
             }
-            // What stands behind the quote, or a cell without quotes, goes on to its delimiter.
+            // Text after the closing quote, or an unquoted cell, extends to the next delimiter.
             let rest = self.bytes.get(offset..).unwrap_or_default();
             let length = rest.iter().position(|byte| *byte == self.delimiter || is_line_end(*byte));
             offset += length.map_or(rest.len(), |length| length + 1);
@@ -79,7 +80,7 @@ impl RawRecord<'_> {
         cells
     }
 
-    /// The quote that closes a cell: two are one of the text.
+    /// Returns the offset of a cell's closing quote. A doubled quote is an escaped quote character.
     fn closing_quote(self, begin: usize) -> usize {
         let mut offset = begin;
         while offset < self.bytes.len() {
@@ -94,13 +95,13 @@ impl RawRecord<'_> {
         self.bytes.len()
     }
 
-    /// Whether a cell ends here, blanks aside.
+    /// Returns whether a cell ends at this offset, ignoring spaces.
     fn ends_cell(self, offset: usize) -> bool {
         let next = self.bytes.get(offset..).unwrap_or_default().iter().find(|byte| **byte != b' ');
         next.is_none_or(|byte| *byte == self.delimiter || is_line_end(*byte))
     }
 
-    /// Whether one of the lines within a cell is a row like the one that the cell stands in.
+    /// Returns whether any line within a cell resembles the row that contains the cell.
     fn has_row(self, cell: &QuotedCell) -> bool {
         let begin = self.bytes.iter().position(|byte| !is_line_end(*byte)).unwrap_or_default();
         let text = &self.bytes[cell.begin..cell.end];
@@ -111,7 +112,7 @@ impl RawRecord<'_> {
         let trailing = self.bytes[cell.end..].split(|byte| is_line_end(*byte)).next().unwrap_or_default();
         let trailing = trailing.split(|byte| *byte == self.delimiter).count() - 1;
         let columns = enclosing.len() + trailing;
-        // The cell itself is a text in its own row, whatever it is in the others.
+        // The quoted cell itself is text in the enclosing row, whatever its column holds in other rows.
         let enclosing = &enclosing[..enclosing.len() - 1];
         let mut lines =
             text.split(|byte| is_line_end(*byte)).filter(|line| !line.is_empty()).skip(1).peekable();

@@ -1,4 +1,4 @@
-//! The cases that lines hold, and what is wrong with a line.
+//! Parses credit applications (cases) from input lines and reports their errors.
 
 use fen_credit::shared::{SHARED_MAX, verify_record};
 use fen_credit::{
@@ -10,44 +10,44 @@ use serde::Serialize;
 use std::borrow::Cow;
 use uuid::Uuid;
 
-/// A case, as a line has it.
+/// A credit application parsed from an input line.
 pub struct Case {
-    /// The lender's name for it.
+    /// The lender's id for the application.
     pub id: Option<String>,
-    /// Whom it is about, in the lender's own words.
+    /// The lender's own identifier for the customer.
     pub customer: Option<String>,
-    /// What is asked for.
+    /// The requested amount.
     pub amount: Option<Money>,
     /// The borrower's account.
     pub account: Option<u128>,
-    /// Whether the borrower never had a loan, as the lender knows it.
+    /// Whether, to the lender's knowledge, the borrower has never had a loan.
     pub first_time_borrower: Option<bool>,
-    /// All that the models ask for.
+    /// All features that the models require.
     pub features: Features,
-    /// The signed records that some of them came from.
+    /// The signed records that supplied some of the features.
     pub shared: Vec<ConsentedRecord>,
 }
 
 impl Case {
-    /// The id of what is done about a case: the same one however often it is sent.
+    /// Derives a deterministic id for an object created for an application, so that retries use the same id.
     pub fn derive_id(id: &str, kind: &str) -> u128 {
         Uuid::new_v5(&Uuid::NAMESPACE_OID, format!("fen decide {kind} {id}").as_bytes()).as_u128()
     }
 
-    /// Who it is about, as far as the case tells.
+    /// Returns the subject of the application: the customer if given, otherwise the application id.
     pub fn subject(&self) -> Option<&str> {
         self.customer.as_deref().or(self.id.as_deref())
     }
 }
 
-/// What is wrong with a line: its first fault, as `fen exec` tells it, and the others.
+/// The errors in a line: the first in the format of `fen exec`, followed by any others.
 #[derive(Clone, PartialEq, Eq, Serialize, Debug)]
 pub struct LineErrors {
-    /// Counted from 1.
+    /// The 1-based line number.
     pub line: u64,
-    /// By its name; empty where it is the line itself.
+    /// The field name. Empty if the error concerns the entire line.
     pub field: String,
-    /// What is wrong with it.
+    /// The error message.
     pub reason: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     more: Vec<CaseFieldError>,
@@ -60,12 +60,12 @@ struct CaseFieldError {
 }
 
 impl LineErrors {
-    /// One fault.
+    /// Creates a value with a single error.
     pub fn new(line: u64, field: impl Into<String>, reason: impl Into<String>) -> Self {
         Self { line, field: field.into(), reason: reason.into(), more: Vec::new() }
     }
 
-    /// All that is wrong with a line's features.
+    /// Collects all errors in a line's features.
     pub fn of(line: u64, errors: &[InvalidFeature]) -> Self {
         let mut errors = errors.iter().map(|error| {
             let reason = error.to_string();
@@ -77,7 +77,7 @@ impl LineErrors {
         Self { line, field: first.0, reason: first.1, more }
     }
 
-    /// For people, a fault a line.
+    /// Formats the errors for display, one per line.
     pub fn to_message(&self) -> String {
         let Self { line, field, reason, more } = self;
         let colon = if field.is_empty() { "" } else { ": " };
@@ -86,7 +86,7 @@ impl LineErrors {
     }
 }
 
-/// A value of JSON, as a feature is given.
+/// Converts a JSON value to a feature input.
 pub fn feature_input<'j>(value: &'j Json) -> FeatureInput<'j> {
     match value {
         Json::Null => FeatureInput::Missing,
@@ -97,22 +97,23 @@ pub fn feature_input<'j>(value: &'j Json) -> FeatureInput<'j> {
     }
 }
 
-/// By what lines are read.
+/// The context for parsing lines.
 pub struct ParseContext<'a> {
-    /// It says who may tell what.
+    /// The policy, which determines the source that may supply each feature.
     pub policy: &'a Policy,
-    /// When a case was or is decided, by its id; in seconds since 1970.
+    /// Returns the time at which the application with this id was or is decided, in seconds since the Unix
+    /// epoch.
     pub decided_at: &'a dyn Fn(Option<&str>) -> u64,
 }
 
 /// A field of an object.
 pub type Field<'a> = (Cow<'a, str>, Json<'a>);
 
-/// What a line may have around the features.
+/// The fields allowed at the top level of a line that nests its features.
 const FIELDS: [&str; 7] =
     ["id", "customer", "account", "amount", "first_time_borrower", "shared", "features"];
 
-/// What stands around the features.
+/// The fields of an application other than its features.
 #[derive(Default)]
 struct CaseEnvelope<'j> {
     id: Option<String>,
@@ -123,7 +124,7 @@ struct CaseEnvelope<'j> {
     records: Vec<&'j str>,
 }
 
-/// The case that a line holds, or all that is wrong with it.
+/// Parses an application from a line, or returns all of its errors.
 pub fn read(line: &[u8], number: u64, reader: &mut FeatureReader, context: &ParseContext) -> Result<Case, LineErrors> {
     let line_error = |line_error: FieldError| LineErrors::new(number, line_error.field, line_error.reason);
     let root = Path::Root;
@@ -136,7 +137,7 @@ pub fn read(line: &[u8], number: u64, reader: &mut FeatureReader, context: &Pars
     from_fields(fields, number, reader, context)
 }
 
-/// The case that an object holds, or all that is wrong with it.
+/// Parses an application from an object's fields, or returns all of its errors.
 pub fn from_fields(
     fields: &[Field],
     number: u64,
@@ -149,7 +150,7 @@ pub fn from_fields(
         Some(_) | None => (CaseEnvelope::default(), fields),
     };
     let shared = apply_shared_records(&envelope, reader, context).map_err(|error| {
-        // What was read of this line is none of the next one's.
+        // Discard this line's partial input so that it does not leak into the next line.
         let _discarded = reader.finish();
         line_error(error)
     })?;
@@ -159,7 +160,7 @@ pub fn from_fields(
                 reader.record_error(name, WrongFeature::MustBeShared(source.name.clone()));
                 reader.put(name, FeatureInput::Missing);
             }
-            // That nothing was shared may be said beside a record that tells it after all.
+            // A null value is allowed even if a signed record supplies the feature.
             Some(_) if reader.has(name) => {}
             Some(_) | None => reader.put(name, feature_input(value)),
         }
@@ -197,7 +198,7 @@ fn envelope<'j>(fields: &'j [Field]) -> Result<CaseEnvelope<'j>, FieldError> {
     Ok(envelope)
 }
 
-/// Puts the facts of signed records among the features.
+/// Adds the facts from signed records to the features.
 fn apply_shared_records(
     envelope: &CaseEnvelope,
     reader: &mut FeatureReader,
@@ -219,7 +220,7 @@ fn apply_shared_records(
     records.map(take).collect()
 }
 
-/// An id of the lender's own: any text, or a number.
+/// Parses a lender-defined id: any non-empty string, or a number.
 fn parse_external_id(value: &Json, field: &Path) -> Result<String, FieldError> {
     match value {
         Json::Text(text) if !text.is_empty() => Ok(text.to_string()),

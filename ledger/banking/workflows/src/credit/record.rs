@@ -1,7 +1,8 @@
-//! Credit decisions in the books' log, and the loans that are paid out on them.
+//! Records credit decisions in the ledger's log and disburses the approved loans.
 //!
-//! **Invariants.** Decision, loan and event are named after the case: sent again, it is decided once and paid out once. An approval is
-//! recorded and paid out by one command, so there is no loan without its decision.
+//! **Invariants.** The ids of the decision, loan and event are derived from the application id, so a retry is
+//! decided once and disbursed once. A single command records and disburses an approval, so no loan exists
+//! without its decision.
 
 use super::case::Case;
 use crate::order::OrderError;
@@ -22,16 +23,16 @@ use fen_ledger::Body;
 use fen_terms::{Money, Rate};
 use serde::{Deserialize, Serialize};
 
-/// Where decisions are recorded, and approved loans are paid out.
+/// Records decisions and disburses approved loans.
 #[derive(Clone, Copy)]
 pub struct DecisionRecorder<'b> {
-    /// The books.
+    /// The connection to the ledger.
     pub connection: &'b dyn Connection,
-    /// The product under which they pay out, if they do.
+    /// The product under which loans are disbursed, if disbursement is enabled.
     pub product: Option<ProductId>,
 }
 
-/// What the books have of a case, by the names of `lookup_decisions`.
+/// The ledger's record of a decision, with the field names of `lookup_decisions`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "these are the names")]
 pub struct StoredDecision {
@@ -64,40 +65,40 @@ impl From<DecisionResponse> for StoredDecision {
     }
 }
 
-/// What became of a decision in the books.
+/// The result of recording a decision in the ledger.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct RecordedDecision {
-    /// The books' status, where there are books.
+    /// The status returned by the ledger, if decisions are recorded.
     pub recorded: Option<AgreementStatus>,
-    /// The loan, where one was approved and is paid out.
+    /// The disbursement, if a loan was approved and submitted.
     pub disbursement: Option<Disbursement>,
 }
 
-/// What became of a loan that was approved.
+/// The result of disbursing an approved loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Disbursement {
-    /// `created`, `exists` where it was done before, or why not.
+    /// `created`, `exists` if it was already disbursed, or the reason for rejection.
     pub status: LoanStatus,
-    /// Names the loan.
+    /// The id of the loan.
     pub loan_id: u128,
-    /// Names the event.
+    /// The id of the disbursement event.
     pub event_id: u128,
 }
 
 impl Disbursement {
-    /// Whether the borrower has the money.
+    /// Returns whether the borrower has received the money.
     pub fn is_disbursed(&self) -> bool {
         matches!(self.status, LoanStatus::Created | LoanStatus::Exists)
     }
 }
 
-/// Whether the books have the decision, from now on or since before.
+/// Returns whether the decision is in the ledger, either newly recorded or already present.
 pub fn is_recorded(status: AgreementStatus) -> bool {
     matches!(status, AgreementStatus::Created | AgreementStatus::Exists)
 }
 
 impl RecordedDecision {
-    /// Whether the books did all that was decided.
+    /// Returns whether the ledger fully executed the decision.
     pub fn is_complete(&self) -> bool {
         self.recorded.is_none_or(is_recorded) && self.disbursement.as_ref().is_none_or(Disbursement::is_disbursed)
     }
@@ -135,16 +136,16 @@ fn scale_of(scale: ModelScale) -> ScoreScale {
 }
 
 impl DecisionRecorder<'_> {
-    /// What the books have of the case with this id.
+    /// Looks up the recorded decision for the application with this id.
     ///
     /// # Errors
-    /// Where they give no answer.
+    /// Returns an error if the ledger does not respond.
     pub fn find(&self, id: &str) -> Result<Option<StoredDecision>, OrderError> {
         let found = self.connection.run_report(question::Decisions(vec![Case::derive_id(id, "decision")]))?.pop().flatten();
         Ok(found.map(StoredDecision::from))
     }
 
-    /// What must be known of a case before it is paid out: its field, and what is wrong.
+    /// Returns the name and error message of a missing field that is required for disbursement.
     pub(super) fn missing_field(&self, case: &Case) -> Option<(&'static str, &'static str)> {
         self.product?;
         let required = [
@@ -154,8 +155,9 @@ impl DecisionRecorder<'_> {
         required.into_iter().find(|(_, is_given, _)| !is_given).map(|(field, _, message)| (field, message))
     }
 
-    /// Decides a case and records it. Where the books have no room left in a sandbox, it goes to a person; a case that was decided
-    /// before is decided under the circumstances of that time.
+    /// Decides an application and records the decision. If the ledger reports that the sandbox is full, the
+    /// application is referred for manual review. An application that was decided earlier is decided again
+    /// under the conditions of that time.
     pub(super) fn decide<'d>(
         &self,
         (case, id): (&Case, &str),
@@ -163,7 +165,7 @@ impl DecisionRecorder<'_> {
         request: &Request,
         scratch: &mut Scratch,
     ) -> Result<(Decision<'d>, RecordedDecision), OrderError> {
-        // What was approved before the switch was thrown waits, too.
+        // The stop switch also holds back disbursements that were approved before it was set.
         let product = self.product.filter(|_| !request.is_stopped);
         let submit = |decision: &Decision| self.submit((case, id), decision, decider, product);
         let decision = decider.decide(request, scratch);
@@ -181,7 +183,7 @@ impl DecisionRecorder<'_> {
         Ok((decision, result))
     }
 
-    /// Has the books record a decision, and pay out under a product where it is approved.
+    /// Records a decision in the ledger and, if it is an approval, disburses the loan under `product`.
     fn submit(
         &self,
         (case, id): (&Case, &str),
@@ -212,7 +214,7 @@ impl DecisionRecorder<'_> {
         })
     }
 
-    /// The status of a command of one order.
+    /// Executes a command with a single operation and returns its status.
     fn execute_single(&self, command: &AgreementCommand) -> Result<AgreementStatus, OrderError> {
         let reply = self.connection.execute(Body::Agreements(command.encode()))?;
         let Reply::Agreements(outcomes) = reply else {
@@ -222,7 +224,7 @@ impl DecisionRecorder<'_> {
         status.ok_or_else(|| OrderError::InvalidResponse("it has no status".to_owned()))
     }
 
-    /// A decision as the books' log has it.
+    /// Converts a decision to its form in the ledger's log.
     fn to_log_record(&self, (case, id): (&Case, &str), decision: &Decision, decider: &Decider) -> CreditDecision {
         let policy = decider.policy();
         let shared = decision.shared.iter();
@@ -245,7 +247,7 @@ impl DecisionRecorder<'_> {
                 .map(|shared| SharedRecord { consent: shared.consent, record: shared.record.get() })
                 .collect(),
             sandbox: policy.sandbox.map(|sandbox| {
-                // Every shard counts its own customers' approvals, and has its part of the sandbox.
+                // Each shard counts the approvals of its own customers against an equal share of the sandbox.
                 let shards = u32::try_from(self.connection.shards().unwrap_or(1).max(1)).unwrap_or(u32::MAX);
                 Sandbox {
                     approvals: sandbox.approvals / shards,
@@ -257,14 +259,14 @@ impl DecisionRecorder<'_> {
     }
 }
 
-/// What pays out a case that is approved.
+/// Builds the disbursement command for an approved application.
 fn disbursement_command((case, id): (&Case, &str), decision: &Decision, product_id: ProductId) -> Option<LoanOrder> {
     let (PolicyOutcome::Approve, Some(account), Some(amount)) = (decision.outcome, case.account, case.amount)
     else {
         return None;
     };
     let [loan_id, event_id, decision_id] = ["loan", "event", "decision"].map(|kind| Case::derive_id(id, kind));
-    // A whole number is kept: millionths of a probability, or whole points.
+    // The score is stored as an integer: millionths of a probability, or whole points.
     let unit = if decision.scale == ModelScale::Probability { 10_000 } else { 10_000_000_000 };
     let opening = Opening {
         product_id,
@@ -287,7 +289,7 @@ fn disbursement_command((case, id): (&Case, &str), decision: &Decision, product_
 }
 
 impl StoredDecision {
-    /// The request as it was then: with the same switches.
+    /// Reconstructs the original request, with the same switch settings.
     pub fn original_request<'r>(&self, request: &Request<'r>) -> Request<'r> {
         Request { is_stopped: self.cause == "stopped", is_sandbox_full: self.cause == "sandbox", ..*request }
     }
@@ -330,7 +332,7 @@ feature = "income"
 bands = [ { below = 5000, points = 50 }, { points = 150 } ]
 "#;
 
-    /// Books that count what they are asked.
+    /// A connection that counts its requests.
     struct CountingConnection(Ledger, AtomicUsize);
 
     impl Connection for CountingConnection {

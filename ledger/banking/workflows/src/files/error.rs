@@ -1,4 +1,4 @@
-//! Why something was not done with a payment file.
+//! Errors from payment file operations.
 
 use fen_book::batches::BatchStatus;
 use fen_payments::ledger::LedgerError;
@@ -8,34 +8,35 @@ use fen_payments::report::ReportError;
 use fen_payments::run::RunError;
 use thiserror::Error;
 
-/// Why something was not done with a file.
+/// An error from a payment file operation.
 #[derive(Debug, Error)]
 pub enum FilesError {
-    /// The file is refused as a whole, or does not lie here.
+    /// The whole file is rejected, or it is not stored locally.
     #[error(transparent)]
     Store(#[from] FileStoreError),
-    /// It pays again what earlier files paid, and nobody has confirmed that yet.
+    /// The file repeats payments of earlier files, and that has not been confirmed.
     #[error("{} items were paid by an earlier file", .0.count)]
     Repeats(Duplicates),
-    /// The registry refuses.
+    /// The registry rejected the command.
     #[error("{0}")]
     Rejected(BatchStatus),
     /// No such file was submitted.
     #[error("no such file was submitted")]
     Unknown,
-    /// The books gave no answer.
+    /// A request to the ledger failed.
     #[error(transparent)]
     Books(#[from] LedgerError),
-    /// It was stopped on its way; the same call goes on.
+    /// Execution was interrupted. A retry resumes it.
     #[error(transparent)]
     Stopped(#[from] RunError),
-    /// The answer could not be written.
+    /// The report could not be written.
     #[error("the answer cannot be written: {0}")]
     Write(std::io::Error),
 }
 
 impl FilesError {
-    /// Whether somebody else may do it: who asked lacks a role, or theirs does not reach so far.
+    /// Returns whether this is an authorisation error: the caller lacks a role, or the role's scope is too
+    /// narrow. Another user may succeed.
     pub fn is_permission_denied(&self) -> bool {
         let message = self.to_string();
         message.contains("lacks the role") || message.contains("does not reach")

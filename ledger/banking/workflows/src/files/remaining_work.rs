@@ -1,9 +1,9 @@
-//! What is still to be done of a payment file, by where it stands.
+//! Determines a payment file's remaining work from its state.
 
 use fen_book::batches::{Acceptance, BatchEntry, BatchState};
 use fen_payments::file_store::{FileStoreError, FileStore};
 
-/// Whether something of a file may be done, if its day has come.
+/// Returns whether the file has work to execute once its date arrives.
 pub fn is_runnable(entry: &BatchEntry) -> bool {
     match entry.state {
         BatchState::GoesOn | BatchState::Waits | BatchState::Posts | BatchState::Voids => true,
@@ -11,11 +11,12 @@ pub fn is_runnable(entry: &BatchEntry) -> bool {
     }
 }
 
-/// Whether what became of a file's items is to be asked of the books: it was done from elsewhere, or it was cancelled, and the process
-/// that carried it out may have ended before it kept everything. Of what was only reserved, a cancelled file has done nothing.
+/// Returns whether the item outcomes must be fetched from the ledger. That is the case if another process
+/// executed the file, or if it was cancelled and the executing process may have exited before storing every
+/// outcome. A cancelled file that only reserved funds has executed nothing.
 ///
 /// # Errors
-/// Where the file does not lie here.
+/// Returns an error if the file is not stored locally.
 pub(super) fn needs_outcome_fetch(store: &FileStore, entry: &BatchEntry) -> Result<bool, FileStoreError> {
     match entry.state {
         BatchState::Cancelled => Ok(entry.file.acceptance != Acceptance::Held),

@@ -1,4 +1,4 @@
-//! Standing instructions: given, cancelled, done on their days, and what payers wrote about them.
+//! Standing instructions: creation, cancellation, execution on their due dates, and their remittance texts.
 
 use super::{EraseResult, PaymentFiles, FilesError, LoadedRules};
 use fen_book::batches::{BatchOrder, BatchStatus, Instructions, Which};
@@ -11,10 +11,10 @@ use std::fs::File;
 use std::path::Path;
 
 impl PaymentFiles<'_> {
-    /// Takes the items of a file as standing instructions. What payers wrote about them goes to all nodes.
+    /// Creates standing instructions from a file's items. Replicates their remittance texts to all nodes.
     ///
     /// # Errors
-    /// Where the file is refused, or the books cannot be asked; the same call goes on.
+    /// Returns an error if the file is rejected or a ledger request fails. A retry resumes.
     pub fn create_standing(
         &self,
         path: &Path,
@@ -36,10 +36,10 @@ impl PaymentFiles<'_> {
         Ok(created)
     }
 
-    /// All standing instructions.
+    /// Returns all standing instructions.
     ///
     /// # Errors
-    /// Where the books cannot be asked.
+    /// Returns an error if the ledger request fails.
     pub fn standing(&self) -> Result<Instructions, FilesError> {
         Ok(self.books.standing_instructions(Which::All)?)
     }
@@ -47,7 +47,7 @@ impl PaymentFiles<'_> {
     /// Cancels an instruction.
     ///
     /// # Errors
-    /// Where the registry refuses.
+    /// Returns an error if the registry rejects the cancellation.
     pub fn cancel_standing(&self, name: &str, cancelled_by: &str) -> Result<BatchStatus, FilesError> {
         let command = BatchOrder::Withdraw { name: name.to_owned(), by: cancelled_by.to_owned() };
         let status = self.books.registry(&command)?.outcome.status;
@@ -55,20 +55,21 @@ impl PaymentFiles<'_> {
         if is_done { Ok(status) } else { Err(FilesError::Rejected(status)) }
     }
 
-    /// Erases what payers wrote about an instruction, here and on all nodes. Payments that it has made tell it until their files'
-    /// texts are erased.
+    /// Erases an instruction's remittance texts, locally and on all nodes. Payments that it already made
+    /// still show them until the texts of their own files are erased.
     ///
     /// # Errors
-    /// Where the disk fails, or no node can be asked.
+    /// Returns an error if the disk fails or no node is reachable.
     pub fn erase_standing(&self, name: &str) -> Result<EraseResult, FilesError> {
         let (missing, existed) = self.store.erase_instruction(name, self.nodes.as_ref())?;
         Ok(EraseResult { existed, missing })
     }
 
-    /// Enters the files of standing instructions up to the bank's day; tells the first day behind it on which one falls.
+    /// Registers the standing instruction files up to the business date. Returns the next date on which an
+    /// instruction is due.
     ///
     /// # Errors
-    /// The same call goes on.
+    /// After an error, a retry resumes.
     pub fn register_standing(&self, loaded_rules: &LoadedRules) -> Result<Option<Day>, FilesError> {
         let Some(today) = self.business_date()? else { return Ok(None) };
         let rules = (&loaded_rules.rules, loaded_rules.text.as_str());

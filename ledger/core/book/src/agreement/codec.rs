@@ -1,4 +1,5 @@
-//! Deposit products and agreements as bytes: fields one after the other, as those of loans (`loan/codec.rs`).
+//! Binary encoding of deposit products and agreements. Fields are written in sequence, as for loans
+//! (`loan/codec.rs`).
 
 use super::command::{AgreementAction, AgreementOrder, Correction};
 use crate::codec::{Reader, Writer, choices};
@@ -30,7 +31,7 @@ const VALUE_TRANSFER: u8 = 10;
 const SET_SWEEP: u8 = 11;
 const END_SWEEP: u8 = 12;
 const REACTIVATE: u8 = 13;
-/// With a correction of what is posted.
+/// A value date change that also corrects posted interest.
 const VALUE_AND_CORRECT: u8 = 14;
 const RECEIVABLE: u8 = 30;
 
@@ -145,7 +146,7 @@ impl Writer {
         self.u16(free_payments);
     }
 
-    /// What the first products could not state.
+    /// Writes the fields that were added after the first product format.
     pub(crate) fn extended_fields(&mut self, product: &DepositProduct) {
         self.amount(product.charges.overdraft_day);
         self.amount(product.charges.overdraft_month_max);
@@ -153,7 +154,7 @@ impl Writer {
         self.u16(product.dormant_after);
     }
 
-    /// Terms that products can state from behaviour version 5 on.
+    /// Writes the terms that were added in behaviour version 5.
     pub(crate) fn extended_terms(&mut self, terms: &DepositTerms) {
         self.list(&terms.further_taxes, |writer, tax| writer.withholding(*tax));
         self.charged_overdraft(terms.charged_overdraft);
@@ -342,7 +343,7 @@ impl Reader<'_> {
         })
     }
 
-    /// Adds what terms can state from behaviour version 5 on.
+    /// Reads the terms that were added in behaviour version 5 into `terms`.
     pub(crate) fn extended_terms(&mut self, mut terms: DepositTerms) -> Option<DepositTerms> {
         terms.further_taxes = self.list(TIERS_MAX, Self::withholding)?;
         terms.charged_overdraft = self.charged_overdraft()?;
@@ -372,7 +373,7 @@ impl Reader<'_> {
         })
     }
 
-    /// Adds what the first products could not state.
+    /// Reads the fields that were added after the first product format into `product`.
     pub(crate) fn extended_fields(&mut self, mut product: DepositProduct) -> Option<DepositProduct> {
         product.charges.overdraft_day = self.amount()?;
         product.charges.overdraft_month_max = self.amount()?;

@@ -1,6 +1,8 @@
-//! A command about agreements, as bytes in the log: a deposit product, orders to accounts, or loans with the decisions to grant them.
+//! The log encoding of agreement commands: a deposit product, operations on accounts, or loans with their
+//! credit decisions.
 //!
-//! A kind, a count, and then each in turn. The kinds are none of a loan command's first bytes, so that one place can hold either.
+//! A command is a kind byte, a count, and then the elements. The kind bytes differ from the first byte of
+//! every loan command, so that the same field can hold either.
 
 use super::lending::DecidedLoan;
 use super::status::AgreementStatus;
@@ -16,128 +18,132 @@ use crate::quantity::{AccountId, Amount, BusinessDate, TransferId};
 use crate::receivables::order::{ReceivableAction, ReceivableOrder};
 use fen_terms::Day;
 
-/// The most orders in one command.
+/// Maximum number of operations in one command.
 pub const AGREEMENT_ORDERS_MAX: usize = 1_024;
 
-/// How many stamps a product or an order takes: one for each account or transfer that it can make.
+/// Number of timestamps reserved for a product or an operation: one for each account or transfer that it can
+/// create.
 pub(crate) const TIMESTAMPS_PER_OPERATION: u64 = 8;
 
-/// How many stamps a loan takes with the decision to grant it.
+/// Number of timestamps reserved for a loan and its credit decision.
 pub(crate) const TIMESTAMPS_PER_LOAN: u64 = TIMESTAMPS_PER_OPERATION.saturating_add(TIMESTAMPS_PER_EVENT);
 
 const KIND_PRODUCT: u8 = 101;
 const KIND_OPERATIONS: u8 = 102;
-/// A product that states more than the first ones could.
+/// A product with fields that were added after the first product format.
 const KIND_EXTENDED_PRODUCT: u8 = 103;
 const KIND_LOANS: u8 = 104;
-/// A product whose terms state what they can from behaviour version 5 on.
+/// A product with terms that were added in behaviour version 5.
 const KIND_PRODUCT_WITH_EXTENDED_TERMS: u8 = 105;
 
-/// What interest that is posted already lacks, in minor units; below zero what of it was too much.
+/// An adjustment of interest that is already posted, in minor units: positive if too little was posted,
+/// negative if too much.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Correction {
-    /// Interest.
+    /// The interest adjustment.
     pub interest: i128,
-    /// The tax on it.
+    /// The adjustment of the tax on that interest.
     pub tax: i128,
 }
 
-/// A command about agreements.
+/// An agreement command.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AgreementCommand {
-    /// Puts a product in force, as its first version or a further one.
+    /// Registers a product, as its first version or as a new version.
     PutProduct(Box<DepositProduct>),
-    /// Orders, one after the other.
+    /// Operations, applied in order.
     Orders(Vec<AgreementOrder>),
-    /// Loans that are paid out on the decisions that come with them, one after the other.
+    /// Loans, each disbursed on the accompanying credit decision, applied in order.
     Lend(Vec<DecidedLoan>),
 }
 
-/// What is to happen to one account.
+/// An operation on one account.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AgreementOrder {
     /// The account.
     pub account_id: AccountId,
-    /// The bank's day; zero is whichever it is.
+    /// The business date; zero means the current one.
     pub effective_on: BusinessDate,
-    /// What.
+    /// The action to perform.
     pub act: AgreementAction,
 }
 
-/// See [`AgreementOrder`].
+/// The action of an [`AgreementOrder`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AgreementAction {
-    /// The account earns from today on.
+    /// Opens a deposit: the account earns interest from today.
     OpenDeposit {
-        /// By this product.
+        /// The deposit product.
         product_id: u128,
-        /// Whether a term deposit begins anew when it matures.
+        /// Whether a term deposit renews at maturity.
         renews: bool,
     },
-    /// It earns no more from today on; what is due is posted.
+    /// Closes the deposit: it earns no interest from today, and the interest due is posted.
     CloseDeposit,
-    /// Its money may be spent so; a rule that it had is replaced, and what was spent begins at nothing.
+    /// Sets a spending rule. It replaces any existing rule and resets the amounts spent to zero.
     SetRule(Box<SpendingRule>),
-    /// Its money may be spent on anything again.
+    /// Removes the spending rule, so that spending is unrestricted again.
     EndRule,
-    /// Some of its money, or all, stays where it is, as a court or the bank orders.
+    /// Places a hold on some or all of the funds, by order of a court or the bank.
     Hold {
-        /// Names the order.
+        /// The reference of the hold order.
         reference: u128,
-        /// [`Amount::MAX`] is the whole account.
+        /// The amount to hold. [`Amount::MAX`] freezes the entire account.
         amount: Amount,
-        /// Whose word it takes to release any of it; where nobody is named, one order does.
+        /// The parties whose approval is needed to release any of it. If empty, a single release operation
+        /// suffices.
         released_by: Vec<AccountId>,
     },
-    /// What was held may be spent again.
+    /// Releases held funds for spending.
     Release {
-        /// Which.
+        /// The reference of the hold.
         reference: u128,
-        /// What of it is to stay held.
+        /// The amount that remains held.
         left: Amount,
-        /// Whose word this is, where the hold names somebody.
+        /// The approving party, if the hold names any.
         by: Option<AccountId>,
     },
-    /// Something happens to a claim that the account is to pay.
+    /// An operation on a receivable owed by the account.
     Receivable(ReceivableOrder),
-    /// A credit decision about the account's holder; see [`decision`](crate::decision).
+    /// Records a credit decision about the account holder; see [`decision`](crate::decision).
     Decide(Box<CreditDecision>),
-    /// The holder's consent covers no later decision.
+    /// Withdraws the holder's consent, so that no later decision can rely on it.
     WithdrawConsent {
-        /// As signed records name it.
+        /// The consent id, as used in signed records.
         consent: u128,
     },
-    /// A transfer of the deposit counts from another day than the one on which it was booked.
+    /// Gives a transfer of the deposit a value date that differs from its booking date.
     ValueTransfer {
-        /// Which.
+        /// The transfer.
         transfer_id: TransferId,
-        /// The first day on which it counts.
+        /// The value date: the first day on which the transfer counts.
         value_on: Day,
-        /// What that makes of interest that is posted, where the books cannot tell.
+        /// The resulting adjustment of posted interest, for cases in which the ledger cannot calculate it.
         correction: Option<Correction>,
     },
-    /// What the account has above a ceiling goes to another deposit at the end of each day, and what it lacks to a floor comes back.
+    /// Sets up a sweep. At each day-end, the balance above a ceiling moves to another deposit, and a
+    /// shortfall below a floor is moved back.
     SetSweep(Sweep),
-    /// Its money stays where it is again.
+    /// Removes the sweep.
     EndSweep,
-    /// The customer of a dormant account has shown up: it pays again.
+    /// Reactivates a dormant account after the customer has made contact, which allows payments again.
     Reactivate,
-    /// What its customer may do with all of his accounts.
+    /// Sets the customer record, which governs all of the customer's accounts.
     SetCustomer(Box<CustomerRecord>),
-    /// Of no account: no event bears a value date up to this day any more.
+    /// Closes an accounting period bank-wide: value dates up to this day are no longer accepted.
     ClosePeriod {
-        /// The period's last day.
+        /// The last day of the period.
         through: Day,
     },
-    /// Of no account: value dates from this day on are taken again.
+    /// Reopens an accounting period bank-wide: value dates from this day on are accepted again.
     ReopenPeriod {
-        /// The period's first day.
+        /// The first day of the period.
         from: Day,
     },
 }
 
 impl AgreementAction {
-    /// Whether it is the whole bank's, and every shard has to know it.
+    /// Returns whether the action applies to the entire bank and must reach every shard.
     pub const fn is_the_banks(&self) -> bool {
         match self {
             Self::ClosePeriod { .. } | Self::ReopenPeriod { .. } => true,
@@ -160,7 +166,7 @@ impl AgreementAction {
 }
 
 impl AgreementCommand {
-    /// The command's bytes.
+    /// Encodes the command.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         match self {
@@ -199,23 +205,23 @@ impl AgreementCommand {
         writer.bytes
     }
 
-    /// Whether some bytes begin as a command about agreements does.
+    /// Returns whether `body` starts with the kind byte of an agreement command.
     pub fn is_one(body: &[u8]) -> bool {
         let kinds = [KIND_PRODUCT, KIND_OPERATIONS, KIND_EXTENDED_PRODUCT, KIND_LOANS, KIND_PRODUCT_WITH_EXTENDED_TERMS];
         body.first().is_some_and(|kind| kinds.contains(kind))
     }
 
-    /// What every book answers to a product that no log can carry.
+    /// Returns the status with which every book rejects a product that cannot be encoded in the log.
     pub fn refusal(&self) -> Option<AgreementStatus> {
         let Self::PutProduct(product) = self else { return None };
         let round_trips = Self::decode(&self.encode()).is_ok_and(|command| command == *self);
         if round_trips { None } else { product.first_contradiction() }
     }
 
-    /// The command of some bytes.
+    /// Decodes a command.
     ///
     /// # Errors
-    /// In words, where they are none of this release.
+    /// Returns an error message if the bytes are not an agreement command of this release.
     pub fn decode(body: &[u8]) -> Result<Self, String> {
         Self::read(body).ok_or_else(|| format!("{} bytes are no agreement of this release", body.len()))
     }
@@ -247,8 +253,8 @@ impl AgreementCommand {
         reader.is_at_end().then_some(command)
     }
 
-    /// The id that a client gave to an order of which history tells by itself, as it names no transfer: a receivable that was confirmed,
-    /// a part of one that changed hands, a credit decision.
+    /// Returns the client-assigned id of an operation that has its own history record because it names no
+    /// transfer: the confirmation of a receivable, the assignment of a part of one, or a credit decision.
     pub fn order_id(&self) -> Option<u128> {
         let Self::Orders(operations) = self else { return None };
         let action = &operations.first()?.act;
@@ -263,7 +269,8 @@ impl AgreementCommand {
         }
     }
 
-    /// The transfers that some bytes name: what storage has to look for. The payment of a sale has an id that its client chose.
+    /// Returns the transfer ids that an encoded command refers to, which storage must look up. The payment of
+    /// a sale has a client-chosen id.
     pub(crate) fn transfer_ids(body: &[u8]) -> Vec<TransferId> {
         let operations = match Self::decode(body) {
             Ok(Self::Orders(operations)) => operations,
@@ -299,7 +306,8 @@ impl AgreementCommand {
         referenced.chain(steps).collect()
     }
 
-    /// How many events some bytes hold, and how many stamps those take; nothing where they are no command.
+    /// Returns the number of events in an encoded command and the number of timestamps that they need; zero
+    /// for both if the bytes are not a command.
     pub(crate) fn counts(body: &[u8]) -> (usize, usize) {
         let mut reader = Reader::new(body);
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };

@@ -1,7 +1,7 @@
-//! Loans that are paid out on a credit decision: the decision is recorded and the money is paid in one command.
+//! Loans disbursed on a credit decision. One command records the decision and disburses the loan.
 //!
-//! So a lender who decides in moments waits for the log once, and nothing is paid out on a decision that the books refuse.
-//! History tells both as if they had come one after the other.
+//! A lender that decides in real time therefore waits for only one log write, and nothing is disbursed on a
+//! decision that the ledger rejects. History records the two as consecutive events.
 
 use super::command::{AgreementAction, AgreementOrder};
 use super::status::AgreementStatus;
@@ -10,22 +10,22 @@ use crate::decision::CreditDecision;
 use crate::loan::order::{LoanAction, LoanOrder};
 use crate::quantity::{AccountId, BusinessDate};
 
-/// A loan with the decision to grant it.
+/// A loan with the credit decision that approves it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DecidedLoan {
-    /// An approval.
+    /// The decision, which must be an approval.
     pub decision: CreditDecision,
-    /// Pays out what was approved, and names the decision among its facts.
+    /// The disbursement of the approved amount. Its facts refer to the decision.
     pub order: LoanOrder,
 }
 
 impl DecidedLoan {
-    /// The borrower's account.
+    /// Returns the borrower's account.
     pub fn account_id(&self) -> AccountId {
         self.order.act.account().unwrap_or_default()
     }
 
-    /// The order that records the decision alone.
+    /// Returns the operation that records only the decision.
     pub fn recorded(&self) -> AgreementOrder {
         AgreementOrder {
             account_id: self.account_id(),
@@ -34,7 +34,7 @@ impl DecidedLoan {
         }
     }
 
-    /// Refuses a loan that is not the one that was approved.
+    /// Returns a rejection status if the loan does not match the approval.
     pub(crate) fn check_matches_decision(&self) -> Option<AgreementStatus> {
         let LoanAction::Disburse(opening) = &self.order.act else {
             return Some(AgreementStatus::LoanIsNotAsDecided);

@@ -1,5 +1,5 @@
-//! What is agreed on an account beside its balance: that it earns as a deposit, what its money may be spent on, what a court
-//! holds of it. One kind of command carries all of it; `deposit` and `purpose` say what each means.
+//! Agreements attached to an account: deposit interest, spending restrictions and court-ordered holds. A
+//! single command type carries all of them; `deposit` and `purpose` define their semantics.
 
 mod codec;
 pub mod command;

@@ -1,4 +1,5 @@
-//! Why a deposit product or an agreement was refused, in checking order; the numbers are for ever.
+//! The reasons for rejecting a deposit product or an agreement, in the order in which they are checked. The
+//! numeric codes never change.
 
 use crate::deposit::product::{DepositProduct, TIERS_MAX};
 use crate::loan::status::LoanStatus;
@@ -8,121 +9,125 @@ use fen_deposits::DepositStatus;
 use fen_terms::named;
 
 named! {
-    /// The answer to a deposit product, or to an agreement on an account. The first that applies, in this order, is the answer.
+    /// The result of registering a deposit product or of an agreement operation. The first status that
+    /// applies, in this order, is returned.
     AgreementStatus: u16 {
-        /// Zero names nothing.
+        /// Zero is not a valid id.
         IdMustNotBeZero = 10, "id_must_not_be_zero";
         /// The largest id is reserved.
         IdMustNotBeIntMax = 20, "id_must_not_be_int_max";
-        /// A product is of a currency.
+        /// A product must have a currency.
         LedgerMustNotBeZero = 30, "ledger_must_not_be_zero";
-        /// A further version is of the same currency.
+        /// A new version must keep the product's currency.
         LedgerMustNotChange = 40, "ledger_must_not_change";
-        /// An account is open under the id of one of the product's control accounts.
+        /// An account already exists with the id of one of the product's control accounts.
         ControlAccountExists = 50, "control_account_exists";
-        /// There are as many versions of products as a book keeps.
+        /// The book has reached its maximum number of product versions.
         TooManyProducts = 60, "too_many_products";
         /// No product has this id.
         ProductNotFound = 100, "product_not_found";
         /// No account has this id.
         AccountNotFound = 110, "account_not_found";
-        /// Account and product are of two currencies.
+        /// The account and the product have different currencies.
         AccountMustHaveTheProductsLedger = 120, "account_must_have_the_products_ledger";
-        /// A closed account takes no interest.
+        /// A closed account cannot earn interest.
         AccountAlreadyClosed = 130, "account_already_closed";
-        /// The account is a deposit of another product, or since another day.
+        /// The account is already a deposit with a different product or opening date.
         AccountIsADeposit = 140, "account_is_a_deposit";
-        /// Not a day of the bank's calendar.
+        /// The date is outside the bank's calendar.
         DateOutOfRange = 150, "date_out_of_range";
-        /// The accounts of that month or quarter are closed.
+        /// The accounting period (month or quarter) is closed.
         PeriodIsClosed = 151, "period_is_closed";
-        /// A period is closed once its last day is.
+        /// A period can be closed only after its last day is closed.
         PeriodIsNotOver = 152, "period_is_not_over";
-        /// The period takes value dates as it is.
+        /// The period is already open for value dates.
         PeriodIsNotClosed = 154, "period_is_not_closed";
-        /// A deposit is opened and closed on the bank's day.
+        /// A deposit can be opened or closed only on the current business date.
         EffectiveOnMustBeTheBusinessDate = 160, "effective_on_must_be_the_business_date";
-        /// The account is no deposit.
+        /// The account is not a deposit.
         DepositNotFound = 170, "deposit_not_found";
         /// No transfer with this id was posted to the account.
         TransferNotFound = 172, "transfer_not_found";
-        /// The books posted the transfer by themselves: it counts as terms say.
+        /// The ledger posted the transfer automatically, so the terms determine its value date.
         TransferIsTheBanksOwn = 173, "transfer_is_the_banks_own";
-        /// Interest was posted for that day, by terms of which the difference cannot be told from one sum.
+        /// Interest is already posted for that day, under terms for which the adjustment cannot be calculated
+        /// from a single amount.
         InterestIsPosted = 174, "interest_is_posted";
-        /// A ceiling is below its floor, or neither is stated.
+        /// The ceiling is below the floor, or neither is specified.
         SweepContradictsItself = 176, "sweep_contradicts_itself";
-        /// Money is swept between two deposits in one currency, of which neither has a term or gives to a third.
+        /// A sweep requires two deposits in the same currency, neither of which is a term deposit or sweeps
+        /// to a third account.
         SweepAccountNotAllowed = 177, "sweep_account_not_allowed";
-        /// Nothing is agreed on sweeping this account.
+        /// The account has no sweep.
         SweepNotFound = 178, "sweep_not_found";
-        /// Nobody closes a dormant account before its customer has shown up.
+        /// A dormant account must be reactivated before it can be closed.
         DepositIsDormant = 179, "deposit_is_dormant";
-        /// The account does not take what is due: it is closed, or may not go so far.
+        /// The amount due cannot be posted: the account is closed or would exceed its limits.
         InterestRefused = 180, "interest_refused";
-        /// A rule allows nothing, or names too many payees.
+        /// The rule allows no payment or lists too many payees.
         RuleContradictsItself = 190, "rule_contradicts_itself";
-        /// The rest cannot go to an account that these books do not have, or in another currency.
+        /// The account for the remainder is not in this book or has a different currency.
         RestAccountNotFound = 192, "rest_account_not_found";
-        /// The account has no rule.
+        /// The account has no spending rule.
         RuleNotFound = 194, "rule_not_found";
-        /// Nothing is held under this reference.
+        /// No hold has this reference.
         HoldNotFound = 196, "hold_not_found";
-        /// Another amount is held under this reference.
+        /// A hold with this reference exists with a different amount.
         ExistsWithDifferentAmount = 198, "exists_with_different_amount";
-        /// There are as many holds on the account as one can have.
+        /// The account has reached its maximum number of holds.
         TooManyHolds = 199, "too_many_holds";
-        /// More was asked for than the decision lets through, or it names no limit.
+        /// The requested amount exceeds the decision's limit, or the decision has no limit.
         ApprovalExceedsItsLimit = 300, "approval_exceeds_its_limit";
-        /// The case was decided before, in another way.
+        /// A different decision with this id already exists.
         ExistsWithDifferentDecision = 302, "exists_with_different_decision";
-        /// The decision stands on a consent that the customer withdrew.
+        /// The decision relies on a consent that the customer has withdrawn.
         ConsentWithdrawn = 304, "consent_withdrawn";
-        /// The customer's record says that he shares no facts, and the decision stands on some.
+        /// The decision relies on shared data, but the customer record disallows data sharing.
         CustomerSharesNoFacts = 305, "customer_shares_no_facts";
-        /// There are as many models or policies as a book knows.
+        /// The book has reached its maximum number of models or policies.
         TooManyModels = 306, "too_many_models";
-        /// The model is being tried out, and would approve more than it may.
+        /// The model is in a sandbox trial, and the approval would exceed its limits.
         ExceedsSandbox = 308, "exceeds_sandbox";
-        /// The loan is to be paid out on a decision that does not grant it, or grants another amount.
+        /// The decision does not approve the loan to be disbursed, or approves a different amount.
         LoanIsNotAsDecided = 310, "loan_is_not_as_decided";
-        /// What is held under this reference takes the word of others.
+        /// A hold with this reference exists with different releasing parties.
         ExistsWithDifferentParties = 201, "exists_with_different_parties";
-        /// More is to stay held than is.
+        /// The amount that is to remain held exceeds the current hold.
         ExceedsHold = 202, "exceeds_hold";
-        /// The hold takes the word of others.
+        /// This party is not authorised to release the hold.
         NotForThisPartyToRelease = 203, "not_for_this_party_to_release";
-        /// The hold says whose word it takes.
+        /// The hold names its releasing parties, so the release must specify one.
         ReleaseNeedsAName = 204, "release_needs_a_name";
-        /// Who is to be closed has money, or owes some.
+        /// The customer to be closed has a credit or debit balance.
         CustomerHasABalance = 210, "customer_has_a_balance";
-        /// Something is reserved for him, or by him.
+        /// The customer has a pending credit or debit.
         CustomerHasAReservation = 211, "customer_has_a_reservation";
-        /// An account of his earns, and is charged.
+        /// The customer has an open deposit, which earns interest and incurs charges.
         CustomerHasADeposit = 212, "customer_has_a_deposit";
-        /// He owes a loan.
+        /// The customer has an outstanding loan.
         CustomerHasALoan = 213, "customer_has_a_loan";
-        /// He owes a receivable, or holds a part of one.
+        /// The customer owes a receivable or holds a part of one.
         CustomerHasAReceivable = 214, "customer_has_a_receivable";
-        /// Done before, in the same way.
+        /// An identical operation was already applied.
         Exists = 200, "exists";
-        /// Done.
+        /// The operation succeeded.
         Created = 0, "created";
     }
     others {
-        /// To a loan that is paid out on a decision, once that is recorded; numbered from 40,000 on.
+        /// The status of a loan disbursed on a decision, after the decision was recorded. Codes start at
+        /// 40,000.
         Loan(LoanStatus) = 40_000;
-        /// A part of a receivable was not sold, as its payment was refused; numbered from 30,000 on.
+        /// A part of a receivable was not sold because its payment was rejected. Codes start at 30,000.
         Payment(CreateTransferStatus) = 30_000;
-        /// To an order about a receivable; numbered from 20,000 on.
+        /// The status of an operation on a receivable. Codes start at 20,000.
         Receivable(ReceivableStatus) = 20_000;
-        /// Interest cannot be reckoned by the terms; numbered from 10,000 on.
+        /// Interest cannot be calculated from the terms. Codes start at 10,000.
         Terms(DepositStatus) = 10_000;
     }
 }
 
 impl DepositProduct {
-    /// The first rule that the product breaks by itself.
+    /// Returns the first validation rule that the product violates, independently of ledger state.
     pub fn first_contradiction(&self) -> Option<AgreementStatus> {
         use AgreementStatus as Status;
         if self.id == 0 {

@@ -1,4 +1,4 @@
-//! Agreements on the book: one after the other, each told in history.
+//! Applies agreement operations to the book in order and records each in history.
 
 use crate::agreement::command::{AgreementAction, AgreementCommand, TIMESTAMPS_PER_OPERATION};
 use crate::agreement::status::AgreementStatus as Status;
@@ -11,10 +11,10 @@ use crate::receivables::status::ReceivableStatus;
 const DECODE_INVARIANT: &str = "the log takes agreements that decode";
 
 impl Book {
-    /// Applies a command of the log.
+    /// Applies an agreement command from the log.
     ///
     /// # Panics
-    /// Where the bytes are no such command: the log takes none that do not decode.
+    /// Panics if the bytes are not an agreement command. The log accepts only commands that decode.
     pub(crate) fn apply_agreements(
         &mut self,
         body: &[u8],

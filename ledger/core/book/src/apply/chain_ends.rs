@@ -1,4 +1,4 @@
-//! Ending whole chains of pending transfers: posting or voiding all members, or none.
+//! Resolves entire chains of pending transfers atomically: all transfers are posted or voided, or none is.
 
 use crate::book::Book;
 use crate::command_batch::{TransferBatch, run};
@@ -12,7 +12,7 @@ use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
 
 impl Book {
-    /// Ends each event's chain as one linked chain of posts or voids; see [`ChainEnd`].
+    /// Resolves each event's chain with one linked chain of posts or voids; see [`ChainEnd`].
     pub(crate) fn end_chains(
         &mut self,
         events: &[ChainEnd],
@@ -44,14 +44,16 @@ impl Book {
         let decisive = outcomes.iter().find(|result| result.status != failed);
         let outcome = *decisive.expect("a chain has a member that was created, or one that broke it");
         if outcome.status.burns_id() && outcomes.first() != Some(&outcome) {
-            // Whichever member was refused, it was the first id that the client was told has failed.
+            // Whichever transfer was rejected, the client sees the failure under the first id, so burn that
+            // id.
             self.burn(event.id);
         }
         let is_done = outcome.status == CreateTransferStatus::Created;
         ChainOutcome { outcome, members: if is_done { u32::try_from(count).unwrap_or(u32::MAX) } else { 0 } }
     }
 
-    /// The posts or voids that end a chain, linked; one that will be refused where nothing is open.
+    /// Returns the linked posts or voids that resolve a chain. If nothing is pending, returns a single
+    /// transfer that will be rejected.
     fn resolving_transfers(&self, event: &ChainEnd) -> Vec<Transfer> {
         let is_void = event.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
         let make_transfer = |pending_id: TransferId, offset: u128, flags: TransferFlags| Transfer {
@@ -72,7 +74,8 @@ impl Book {
     }
 }
 
-/// The answer to an event that can be told without looking at the chain: wrong flags, or an id used before.
+/// Returns the outcome of an event if it can be determined without reading the chain: invalid flags, or an id
+/// that was already used.
 fn precheck_chain_end(view: View<'_>, event: &ChainEnd, timestamp: Timestamp) -> Option<Outcome<CreateTransferStatus>> {
     let flags = event.flags;
     if flags != TransferFlags::POST_PENDING_TRANSFER && flags != TransferFlags::VOID_PENDING_TRANSFER {

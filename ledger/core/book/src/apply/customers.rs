@@ -1,4 +1,4 @@
-//! What is agreed with a customer, on the book.
+//! Applies customer records to the book.
 
 use crate::account::AccountFlags;
 use crate::agreement::status::AgreementStatus as Status;
@@ -10,7 +10,7 @@ use crate::loan::register::customer;
 use crate::quantity::{AccountId, AccountSlot};
 
 impl Book {
-    /// Keeps what is agreed with the customer whose account this is, and marks the account.
+    /// Stores the record of the account's customer and flags the account.
     pub(crate) fn set_customer(&mut self, account_id: AccountId, record: &CustomerRecord) -> Status {
         let slot = self.accounts.slot_of(account_id).filter(|_| home(account_id) != Home::Everywhere);
         let Some(slot) = slot else { return Status::AccountNotFound };
@@ -40,7 +40,8 @@ impl Book {
         if is_unchanged { Status::Exists } else { Status::Created }
     }
 
-    /// What is left of a customer who is to be closed, on this account and the others under his record: nobody could pay it out or in.
+    /// Returns the status that prevents closing a customer, if anything is outstanding on this account or the
+    /// others under the record. It could not be paid in or out after the closure.
     fn closure_blocker(&self, account_id: AccountId, slot: AccountSlot) -> Option<Status> {
         let entry = self.purposes.customers.whose(account_id);
         let is_under_record = entry.is_some_and(|entry| entry.accounts.contains(&slot));

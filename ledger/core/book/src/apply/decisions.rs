@@ -1,4 +1,5 @@
-//! Decisions, the loans that are paid out with them, and withdrawn consents on the book: plan, then write.
+//! Applies credit decisions, the loans disbursed with them, and consent withdrawals to the book. Each is
+//! validated first, then written.
 
 use crate::agreement::command::{TIMESTAMPS_PER_OPERATION, TIMESTAMPS_PER_LOAN};
 use crate::agreement::lending::DecidedLoan;
@@ -12,11 +13,12 @@ use crate::outcome::Outcome;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp};
 
-/// Nanoseconds of a day.
+/// Nanoseconds per day.
 const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
 impl Book {
-    /// Records decisions and pays out on each. A loan is answered by its own status once its decision is in the books.
+    /// Records each decision and disburses its loan. Once the decision is recorded, the outcome is the loan's
+    /// own status.
     pub(crate) fn lend(
         &mut self,
         loans: Vec<DecidedLoan>,
@@ -92,7 +94,8 @@ impl Book {
         Ok(())
     }
 
-    /// Whether a customer's record says so; without a record the consents of the signed records count alone.
+    /// Returns whether the customer record disallows data sharing. Without a record, only the consents in the
+    /// signed records apply.
     fn disallows_data_sharing(&self, account: AccountId) -> bool {
         let customer = self.purposes.customers.whose(account);
         self.behaviour() >= Behaviour::FOURTH && customer.is_some_and(|entry| !entry.record.shares_facts)
@@ -110,7 +113,8 @@ impl Book {
         Status::Created
     }
 
-    /// The business date; before there is one, the date of a stamp. Counted from 1970-01-01.
+    /// Returns the business date, or the date of the timestamp if there is none yet, in days since
+    /// 1970-01-01.
     fn day_of(&self, timestamp: Timestamp) -> i32 {
         let day_of_timestamp = || i32::try_from(timestamp.get().checked_div(NANOSECONDS_PER_DAY).unwrap_or_default()).unwrap_or_default();
         self.loans.business_date().map_or_else(day_of_timestamp, crate::quantity::BusinessDate::get)

@@ -1,4 +1,4 @@
-//! Changing the limits of accounts.
+//! Changes to account limits.
 
 use crate::account::{Account, AccountFlags};
 use crate::book::Book;
@@ -46,7 +46,7 @@ impl Book {
     }
 }
 
-/// How far the account is beyond its flag's rule.
+/// Returns the amount by which the account exceeds the bound set by its balance flag.
 fn overdrawn(account: &Account) -> Amount {
     let excess = |pending: Amount, posted: Amount, bound: Amount| {
         Amount::new(pending.get().saturating_add(posted.get())).saturating_sub(bound)

@@ -1,9 +1,10 @@
-//! Applies the log's commands to the book: this is where each command finds the code that carries it out.
+//! Applies commands from the log to the book. This module dispatches each command to its handler.
 //!
-//! Follow one transfer: [`Book::apply`] ends what has lapsed, gives the event its stamp and its place in a chain
-//! (`command_batch`), plans it against a view of the book (`plan`), and posts the plan (`post`).
+//! The path of one transfer: [`Book::apply`] expires overdue pending transfers, assigns the event its
+//! timestamp and its position in a chain (`command_batch`), plans it against a view of the book (`plan`), and
+//! posts the plan (`post`).
 //!
-//! Loan commands and day-end are in `loans`; what is agreed on accounts is shared out by `agreements`.
+//! Loan commands and day-end are in `loans`. Account agreements are dispatched by `agreements`.
 
 mod agreements;
 mod chain_ends;
@@ -26,11 +27,11 @@ use crate::quantity::Timestamp;
 use crate::status::CreateTransferStatus;
 
 impl Book {
-    /// Applies one entry of the log. `stamp` is that of its last event; see [`Command`].
+    /// Applies one log entry. `stamp` is the timestamp of its last event. See [`Command`].
     ///
     /// # Panics
-    /// When the log breaks its promises: a stamp not above the last one's, or more events than
-    /// [`EVENTS_MAX`](crate::EVENTS_MAX). Both are checked where commands enter the log.
+    /// Panics if the log violates its contract: the timestamp does not exceed the previous one, or there are
+    /// more than [`EVENTS_MAX`](crate::EVENTS_MAX) events. Both are checked when commands enter the log.
     pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp, prefetch: &Prefetch) -> Reply {
         let timestamp_count = u64::try_from(command.stamp_count()).expect("a command's stamps are counted in 64 bits");
         let now = Timestamp::new(timestamp.get().checked_sub(timestamp_count).expect("a stamp leaves room for its events"));
@@ -41,7 +42,7 @@ impl Book {
         #[cfg(feature = "planted")]
         crate::planted::fail_if_injected(command);
         self.expire(now);
-        // Nobody asks for time to pass.
+        // The passage of time has no caller to record.
         if !matches!(command, Command::Pulse | Command::Behave(_) | Command::Caller(_)) {
             self.record_caller();
         }
@@ -84,7 +85,7 @@ impl Book {
         reply
     }
 
-    /// Marks the ids of payments from other shards that fail each time.
+    /// Burns the ids of cross-shard payments that fail on every attempt.
     fn burn_abandoned_steps(&mut self) {
         let steps = core::mem::take(&mut self.payment_steps).into_iter();
         for (id, _) in steps.filter(|(_, step)| *step == PaymentStep::GivenUp) {
@@ -92,7 +93,7 @@ impl Book {
         }
     }
 
-    /// Takes an order to the registry.
+    /// Applies a command to the payment file registry.
     fn apply_batch(&mut self, body: &[u8], timestamp: Timestamp) -> BatchReply {
         let command = BatchOrder::decode(body).expect("the log takes orders to the registry that decode");
         let version = self.behaviour();
@@ -103,7 +104,7 @@ impl Book {
         reply
     }
 
-    /// Ends every pending transfer that has lapsed at `now`.
+    /// Expires every pending transfer that has timed out at `now`.
     fn expire(&mut self, now: Timestamp) {
         while let Some(pending) = self.pendings.first_expired(now) {
             self.post_expiry(&pending, now);

@@ -1,4 +1,5 @@
-//! Spending rules and holds on the book, closed periods, and where the rest goes when a rule ends.
+//! Applies spending rules, holds and closed periods to the book, and transfers the remaining balance when a
+//! rule ends.
 
 use crate::account::{Account, AccountFlags};
 use crate::agreement::status::AgreementStatus as Status;
@@ -19,7 +20,8 @@ use fen_terms::Day;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
-/// The id of the payment that takes what is left to another shard when a day begins: there is one, from any node.
+/// Returns the id of the payment that moves the remaining balance to another shard at the start of a day. It
+/// is deterministic, so every node makes the same payment.
 fn remainder_payment_id(account: AccountId, starting_day: Day) -> TransferId {
     let mut hasher = Sha256::new();
     hasher.update(b"fen rest");
@@ -28,7 +30,7 @@ fn remainder_payment_id(account: AccountId, starting_day: Day) -> TransferId {
     let digest: [u8; 32] = hasher.finalize().into();
     let mut id_bytes = [0; 16];
     id_bytes.iter_mut().zip(digest).for_each(|(target, byte)| *target = byte);
-    // Never among the bank's own ids.
+    // Keep the id out of the bank's reserved range.
     TransferId::new(u128::from_le_bytes(id_bytes) >> 1 | 1)
 }
 
@@ -41,7 +43,7 @@ impl Book {
         let ledger = self.accounts.get(slot).ledger;
         let resets_spending = self.behaviour() >= Behaviour::FIFTH;
         let accepts_remainder = |account| {
-            // One that another shard serves since a split is paid there.
+            // An account that moved to another shard in a split is paid there.
             let local_slot = self.accounts.slot_of(account);
             let remainder_slot = if resets_spending { self.accounts.any_slot_of(account) } else { local_slot };
             account != account_id && remainder_slot.is_some_and(|remainder_slot| self.accounts.get(remainder_slot).ledger == ledger)
@@ -99,8 +101,8 @@ impl Book {
         Status::Created
     }
 
-    /// Releases a hold but for what is left, once all whose word it takes have said the same. What is to stay is stated, so that an
-    /// order which is sent again releases nothing more.
+    /// Releases a hold down to `left`, once all required parties have approved the same amount. The operation
+    /// specifies the amount that remains, so a retry releases nothing further.
     pub(crate) fn release(
         &mut self,
         account_id: AccountId,
@@ -139,7 +141,7 @@ impl Book {
         Status::Created
     }
 
-    /// From here on no event bears a value date up to a day.
+    /// Closes the accounting period through a day. No later event may have a value date on or before it.
     pub(crate) fn close_period(&mut self, through: Day) -> Status {
         if self.loans.business_date.is_none_or(|today| through >= today) {
             return Status::PeriodIsNotOver;
@@ -151,7 +153,7 @@ impl Book {
         Status::Created
     }
 
-    /// Value dates from a day on are taken again.
+    /// Reopens the accounting period, so that value dates from this day on are accepted again.
     pub(crate) fn reopen_period(&mut self, from: Day) -> Status {
         if self.purposes.closed_through < Some(from) {
             return Status::PeriodIsNotClosed;
@@ -160,7 +162,7 @@ impl Book {
         Status::Created
     }
 
-    /// Changes what stands beside an account, and marks the account for the plans of payments.
+    /// Updates an account's agreements and sets the flag that makes payment planning check them.
     pub(crate) fn update_agreements(&mut self, slot: AccountSlot, change: impl FnOnce(&mut AccountRestrictions)) {
         let has_agreements = self.purposes.change(slot, change) || self.deposits.is_dormant(slot);
         let account = self.accounts.get_mut(slot);
@@ -172,7 +174,7 @@ impl Book {
         };
     }
 
-    /// Counts what is spent or comes back, by the account's rule and its customer's limits.
+    /// Counts spending and refunds against the account's rule and its customer's limits.
     pub(crate) fn count_spending(&mut self, change: &SpendingChange) {
         if change.is_to_others {
             self.purposes.customers.record_change(change);
@@ -182,7 +184,7 @@ impl Book {
         }
     }
 
-    /// Counts a payment that an order about a loan makes, or one about a receivable promises.
+    /// Counts a payment made by a loan operation or promised by a receivable operation.
     pub(crate) fn count_operation_payment(
         &mut self,
         (payer, payee): (AccountSlot, AccountId),
@@ -205,8 +207,9 @@ impl Book {
         });
     }
 
-    /// Sends on what is left on accounts whose rule's last day is over, at most `room` of them; says how many. What is held or reserved
-    /// stays, and is looked at again at the end of each day until it may go.
+    /// Transfers the remaining balance of accounts whose rule has expired, up to the given budget, and
+    /// returns their number. Held or reserved funds stay and are checked again at each day-end until they can
+    /// be moved.
     pub(crate) fn transfer_remainders(
         &mut self,
         starting_day: Day,
@@ -228,7 +231,8 @@ impl Book {
                 is_deferred = held > 0 || !account.debits_pending.is_zero();
                 remainder = remainder.saturating_sub(held);
             }
-            // Whether it goes or not, that was asked for once: an account that takes nothing keeps nobody's day open.
+            // The transfer is attempted only once, whatever the result, so an account that rejects it cannot
+            // block day-end.
             self.purposes.change(slot, |agreements| {
                 let Some(rule) = &mut agreements.rule else { return };
                 if is_deferred {

@@ -1,20 +1,22 @@
-//! What a day-end is working on, and how one piece of its work is set aside.
+//! Tracks the item that a day-end is processing, and quarantines a failing item.
 //!
-//! A day-end is never passed over as a whole: the bank's day must end. Where it fails an assertion, who keeps the log asks which loan,
-//! deposit, claim or rule it was at, and applies the same command again with that one set aside: it sleeps as it is, and the next event on it
-//! wakes it. So everybody else's interest is posted, and one case is left to people.
+//! A day-end is never skipped as a whole, because the business day must end. If it fails an assertion, the
+//! log owner queries which loan, deposit, claim or rule it was processing, and applies the same command again
+//! with that item quarantined. The item is left unchanged and unscheduled until its next event. All other
+//! interest is thus posted, and only one case is left for operators.
 
 use crate::book::Book;
 use crate::day_end_item::DayEndItem;
 use crate::quantity::AccountSlot;
 
 impl Book {
-    /// What a day-end is at; nothing between commands. For who keeps the log, after a command has failed an assertion.
+    /// Returns the item that a day-end is processing, or `None` between commands. The log owner calls this
+    /// after a command has failed an assertion.
     pub fn day_end_item(&self) -> Option<DayEndItem> {
         self.day_end_item
     }
 
-    /// The client's name for a piece of work: the id of the loan or claim, or of the account.
+    /// Returns the client-visible id of an item: the id of the loan, claim or account.
     pub fn id_of(&self, item: DayEndItem) -> u128 {
         let slot = match item {
             DayEndItem::Loan(slot) => return self.loans.register.record(slot).id,
@@ -25,7 +27,7 @@ impl Book {
         self.accounts.get(slot).id.get()
     }
 
-    /// Lets a piece of work sleep until the next event on it.
+    /// Unschedules an item until its next event.
     pub fn set_aside_in_day_end(&mut self, item: DayEndItem) {
         match item {
             DayEndItem::Loan(slot) => self.loans.unschedule(slot),

@@ -1,4 +1,4 @@
-//! `create_accounts`.
+//! The `create_accounts` command.
 
 use super::envelope::{EnvelopeStatuses, Origin};
 use super::{Batch, EventPosition, Timestamps};
@@ -20,7 +20,7 @@ const ENVELOPE: EnvelopeStatuses<Status> = EnvelopeStatuses {
 /// See [`Batch`].
 pub(crate) struct AccountBatch;
 
-/// The first rule that an account breaks by how it came.
+/// Returns the first envelope rule (import flag or timestamp) that an account violates.
 pub(super) fn check_envelope(first: &Account, account: &Account, timestamps: Timestamps) -> Option<Status> {
     let origin = Origin {
         batch_imported: first.flags.contains(AccountFlags::IMPORTED),

@@ -1,9 +1,10 @@
-//! What decides, before an event is looked at by itself, whether it is refused: whose stamp it bears.
+//! Envelope checks, which run before an event's own validation: whether its timestamp is assigned by the
+//! ledger or imported.
 
 use super::Timestamps;
 use crate::quantity::Timestamp;
 
-/// Whether an event, and the batch by its first event, are imported.
+/// Whether an event and its batch are imported. The first event decides for the batch.
 #[derive(Clone, Copy)]
 pub(super) struct Origin {
     pub(super) batch_imported: bool,
@@ -11,7 +12,7 @@ pub(super) struct Origin {
     pub(super) timestamp: Timestamp,
 }
 
-/// The statuses of a command for an unsound envelope, in checking order.
+/// A command's statuses for an invalid envelope, in the order they are checked.
 pub(super) struct EnvelopeStatuses<S> {
     pub(super) imported_expected: S,
     pub(super) imported_not_expected: S,
@@ -21,7 +22,7 @@ pub(super) struct EnvelopeStatuses<S> {
 }
 
 impl Origin {
-    /// The first rule that is broken, if any.
+    /// Returns the status of the first violated rule, if any.
     #[inline]
     pub(super) fn check<S: Copy>(self, timestamps: Timestamps, statuses: &EnvelopeStatuses<S>) -> Option<S> {
         match (self.batch_imported, self.event_imported) {

@@ -1,6 +1,7 @@
-//! A command's events in order: their stamps, the rules that hold for a batch as a whole, and linked chains.
+//! Processes a command's events in order: timestamp assignment, batch-level rules and linked chains.
 //!
-//! All commands that create something share one way, [`run`]; what differs between them is a [`Batch`].
+//! All commands that create something share one driver, [`run`]; a [`Batch`] supplies the command-specific
+//! steps.
 
 mod accounts;
 mod envelope;
@@ -17,7 +18,7 @@ pub(crate) use accounts::AccountBatch;
 pub(crate) use openings::OpeningBatch;
 pub(crate) use transfers::{PostingBatch, ReceiptBatch, TransferBatch};
 
-/// The stamps of a batch whose last bears `last`.
+/// The timestamps of a batch, ending at `last`.
 #[derive(Clone, Copy)]
 pub(crate) struct Timestamps {
     first: u64,
@@ -31,7 +32,7 @@ impl Timestamps {
         Self { first: last.get().saturating_sub(total).saturating_add(1), per_event, last }
     }
 
-    /// The first stamp of event `index`.
+    /// Returns the first timestamp of event `index`.
     #[inline]
     pub(crate) fn at(self, index: usize) -> Timestamp {
         let before = u64::try_from(index).unwrap_or(u64::MAX).saturating_mul(self.per_event);
@@ -39,12 +40,12 @@ impl Timestamps {
     }
 }
 
-/// Where an event stands.
+/// The position of an event in its batch.
 #[derive(Clone, Copy)]
 pub(crate) struct EventPosition {
     pub(crate) index: usize,
     pub(crate) timestamps: Timestamps,
-    /// The stamp of the first member of its chain; zero where it is the first, or alone.
+    /// The timestamp of the first member of the event's chain; zero if the event is first or not in a chain.
     pub(crate) chain: Timestamp,
 }
 
@@ -55,41 +56,41 @@ impl EventPosition {
     }
 }
 
-/// One kind of command: its events, and the moves that each of them makes.
+/// A kind of command: its event type and the steps that process each event.
 pub(crate) trait Batch {
     type Event;
     type Plan;
     type Status: Copy;
     type Output;
 
-    /// Stamps that an event takes.
+    /// The number of timestamps per event.
     const TIMESTAMPS_PER_EVENT: u64 = 1;
     const LINKED_EVENT_FAILED: Self::Status;
     const LINKED_EVENT_CHAIN_OPEN: Self::Status;
 
     fn is_linked(event: &Self::Event) -> bool;
-    /// Reads only; may refuse.
+    /// Validates and plans an event. Read-only; may reject.
     fn plan(
         view: View<'_>,
         events: &[Self::Event],
         position: EventPosition,
     ) -> Result<Self::Plan, Outcome<Self::Status>>;
-    /// Lets later members of a chain see a plan.
+    /// Makes a plan visible to later members of its chain.
     fn preview(overlay: &mut Overlay, book: &Book, plan: &Self::Plan);
-    /// When what is planned will have been made.
+    /// Returns the timestamp that the planned record will have.
     fn timestamp(plan: &Self::Plan) -> Timestamp;
-    /// Writes only; cannot refuse.
+    /// Applies a plan. Write-only; cannot fail.
     fn post(book: &mut Book, plan: &Self::Plan) -> Self::Output;
-    /// Keeps what a refusal leaves behind, if anything.
+    /// Records the side effects of a rejection, if any.
     fn record_rejection(book: &mut Book, event: &Self::Event, status: Self::Status);
     fn rejected(outcome: Outcome<Self::Status>) -> Self::Output;
-    /// Brings near what the next events need, and says how many it looked at.
+    /// Prefetches the data that the next events need, and returns the number of events covered.
     fn look_ahead(_book: &Book, events: &[Self::Event]) -> usize {
         events.len()
     }
 }
 
-/// Takes a batch's events in order; one answer for each.
+/// Processes a batch's events in order and returns one result per event.
 pub(crate) fn run<B: Batch>(
     book: &mut Book,
     events: &[B::Event],
@@ -127,7 +128,7 @@ pub(crate) fn run<B: Batch>(
     results
 }
 
-/// The chain that starts at an event: up to which event it reaches, and whether its last one is missing.
+/// The extent of the chain that starts at an event, and whether it is unterminated.
 struct Chain {
     end: usize,
     is_open: bool,
@@ -141,7 +142,7 @@ impl Chain {
         Self { end: if is_open { end } else { end.saturating_add(1) }, is_open }
     }
 
-    /// Whether this event should have been followed by one more.
+    /// Returns whether this event is linked but has no successor.
     fn is_unterminated(&self, index: usize) -> bool {
         self.is_open && index.saturating_add(1) == self.end
     }
@@ -165,7 +166,7 @@ fn run_chain<B: Batch>(
     }
 }
 
-/// The member that broke a chain, and what the members before it would have become.
+/// The member that failed a chain, and the timestamps planned for the members before it.
 struct ChainFailure<S> {
     index: usize,
     rejected: Outcome<S>,
@@ -173,8 +174,8 @@ struct ChainFailure<S> {
 }
 
 impl<S: Copy> ChainFailure<S> {
-    /// What member `index` of the chain answers. One that was not refused itself bears the stamp that it would
-    /// have had: only an imported one can tell.
+    /// Returns the outcome of chain member `index`. A member that was not itself rejected gets the timestamp
+    /// that it would have had, which differs only for imported events.
     fn outcome_of<B: Batch<Status = S>>(
         &self,
         index: usize,
@@ -193,7 +194,7 @@ impl<S: Copy> ChainFailure<S> {
     }
 }
 
-/// What a chain that is a whole batch would write; nothing where one of its members is refused.
+/// Plans a batch as a single chain. Returns `None` if any member is rejected.
 pub(crate) fn plan_as_one_chain<B: Batch>(
     book: &Book,
     events: &[B::Event],
@@ -206,7 +207,8 @@ pub(crate) fn plan_as_one_chain<B: Batch>(
     plan_chain::<B>(book, events, start, &chain, prefetch).ok()
 }
 
-/// Plans all members, each against what the ones before it would do; or says which one breaks the chain, and why.
+/// Plans each member against the planned effects of the previous ones, or returns the member that fails the
+/// chain and why.
 fn plan_chain<B: Batch>(
     book: &Book,
     events: &[B::Event],

@@ -1,4 +1,4 @@
-//! `open_accounts`: accounts with limits and opening balances.
+//! The `open_accounts` command: accounts with limits and opening balances.
 
 use super::accounts::check_envelope;
 use super::{Batch, EventPosition};
@@ -11,7 +11,7 @@ use crate::plan::{AccountRequest, AccountPlan, Overlay, TransferRequest, Transfe
 use crate::quantity::Timestamp;
 use crate::status::{CreateAccountStatus, CreateTransferStatus};
 
-/// An account, and the transfer of its opening balance.
+/// The plan for an account and its opening balance transfer.
 pub(crate) struct OpeningPlan {
     account: AccountPlan,
     transfer: Option<TransferPlan>,
@@ -88,7 +88,7 @@ impl Batch for OpeningBatch {
     }
 }
 
-/// Plans the opening balance's transfer as if the account were open already.
+/// Plans the opening balance transfer as if the account were already open.
 fn plan_balance(
     view: View<'_>,
     event: &AccountOpening,

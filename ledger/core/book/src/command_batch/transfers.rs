@@ -1,4 +1,4 @@
-//! `create_transfers`, with and without the balances after each; and what the bank itself posts.
+//! The `create_transfers` command, with and without resulting balances, and the bank's own postings.
 
 use super::envelope::{EnvelopeStatuses, Origin};
 use super::{Batch, EventPosition};
@@ -81,7 +81,7 @@ impl Batch for TransferBatch {
     }
 
     fn record_rejection(book: &mut Book, event: &Transfer, status: Status) {
-        // Asked for once, whatever comes of it.
+        // The request is consumed by its first attempt, whatever the outcome.
         book.purposes.remainders.remove(&event.id);
         if is_leg(event) && status.comes_after_the_id() {
             book.burn_leg(event.id, status);
@@ -104,7 +104,7 @@ impl Batch for TransferBatch {
     }
 }
 
-/// As [`TransferBatch`], with a receipt for each.
+/// Like [`TransferBatch`], but returns a receipt for each transfer.
 pub(crate) struct ReceiptBatch;
 
 impl Batch for ReceiptBatch {
@@ -158,8 +158,8 @@ impl Batch for ReceiptBatch {
     }
 }
 
-/// As [`TransferBatch`], for the transfers of a loan event or a day-end: they bear ids of the bank's own and move
-/// control accounts.
+/// Like [`TransferBatch`], for the transfers of a loan event or day-end. These use the bank's reserved ids
+/// and post to control accounts.
 pub(crate) struct PostingBatch;
 
 impl Batch for PostingBatch {

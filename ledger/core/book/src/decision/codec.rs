@@ -1,4 +1,4 @@
-//! A decision as bytes: fields one after the other, as those of agreements.
+//! Binary encoding of a credit decision: sequential fields, as for agreements.
 
 use super::order::{CreditDecision, DecisionCause, DecisionOutcome, Sandbox, SharedRecord};
 use super::score::{Score, ScoreScale};

@@ -1,12 +1,13 @@
-//! Credit decisions in the log: which model decided what, from which features, by hash.
+//! Credit decisions in the log: the model, its features and the outcome, recorded by hash.
 //!
-//! A decision moves no money. The lender keeps the features, the books keep their hash, the model's, the policy's, and the result; so an
-//! auditor who has the files decides again and holds the hashes against each other. What model, policy and features are,
-//! `fen-credit` knows; to the book they are 32 bytes each.
+//! A decision moves no money. The lender stores the features; the ledger stores their hash, the hashes of the
+//! model and policy, and the result. An auditor with the files can thus repeat the decision and compare the
+//! hashes. Models, policies and features are defined in `fen-credit`; to the book each is 32 bytes.
 //!
-//! **Invariants.** A case is decided once: its id answers `exists` ever after. A consent that was withdrawn covers no later decision.
-//! While a model is tried out, it approves no more than its [`Sandbox`] lets it. **Limits.** [`FILES_MAX`] models and as many policies;
-//! a decision takes 128 bytes of memory, and about a kilobyte of history.
+//! **Invariants.** A case is decided once: its id returns `exists` from then on. A withdrawn consent covers
+//! no later decision. A model on trial approves no more than its [`Sandbox`] allows. **Limits.**
+//! [`FILES_MAX`] models and as many policies. A decision uses 128 bytes of memory and about a kilobyte of
+//! history.
 
 mod codec;
 pub mod order;
@@ -20,7 +21,7 @@ pub use score::{Score, ScoreScale};
 /// SHA-256 of a file or a record, or BLAKE3 of features or a decision.
 pub type Hash = [u8; 32];
 
-/// The most models, and the most policies, that one book knows.
+/// The maximum number of models, and of policies, in one book.
 pub const FILES_MAX: usize = 65_536;
-/// The most signed records that one decision was made from.
+/// The maximum number of signed records used in one decision.
 pub const SHARED_MAX: usize = 32;

@@ -1,4 +1,4 @@
-//! A decision as the log has it.
+//! A credit decision as it is stored in the log.
 
 use super::Hash;
 use super::score::{Score, ScoreScale};
@@ -6,99 +6,100 @@ use crate::quantity::{Amount, LedgerCode};
 use fen_terms::{Day, Percent, named};
 
 named! {
-    /// What was decided.
+    /// The outcome of a credit decision.
     DecisionOutcome {
-        /// The loan is granted.
+        /// The loan is approved.
         Approve = 0, "approve";
-        /// A person decides.
+        /// The application is referred for manual review.
         Refer = 1, "refer";
-        /// The loan is not granted.
+        /// The loan is declined.
         Refuse = 2, "refuse";
     }
 }
 
 named! {
-    /// Why.
+    /// The reason for a decision's outcome.
     DecisionCause {
-        /// By the band of the score.
+        /// The score band determined the outcome.
         Score = 0, "score";
         /// The stop switch was on.
         Stopped = 1, "stopped";
-        /// A number that the model never met in training.
+        /// A feature value that the model did not encounter in training.
         Unseen = 2, "unseen";
-        /// More was asked for than the band's limit.
+        /// The requested amount exceeds the band's limit.
         AboveLimit = 3, "above_limit";
-        /// More was asked for than may be approved without a person.
+        /// The requested amount exceeds the limit for automatic approval.
         AboveAutomatic = 4, "above_automatic";
-        /// The model is being tried out, and had approved as much as it may.
+        /// The model is on trial and has reached its approval limit.
         Sandbox = 5, "sandbox";
     }
 }
 
-/// A signed record that features came from.
+/// A signed record that supplied features.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SharedRecord {
-    /// The customer's consent.
+    /// The id of the customer's consent.
     pub consent: u128,
-    /// SHA-256 of the record.
+    /// The SHA-256 hash of the record.
     pub record: Hash,
 }
 
-/// How much a model may approve while it is tried out, all its decisions in a currency together.
+/// The approval limits of a model on trial, over all its decisions in one currency.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Sandbox {
-    /// So many approvals.
+    /// The maximum number of approvals.
     pub approvals: u32,
-    /// Of so much.
+    /// The maximum total amount approved.
     pub amount: Amount,
-    /// Until the end of this day.
+    /// The last day of the trial, inclusive.
     pub last_day: Option<Day>,
 }
 
-/// A decision.
+/// A credit decision.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CreditDecision {
-    /// Names the case; a loan that is paid out on it names it as its `decision`.
+    /// The application's id. A loan disbursed on this decision references it as its `decision`.
     pub id: u128,
-    /// SHA-256 of the model's file.
+    /// The SHA-256 hash of the model file.
     pub model: Hash,
-    /// SHA-256 of the policy's file.
+    /// The SHA-256 hash of the policy file.
     pub policy: Hash,
-    /// BLAKE3 of the features.
+    /// The BLAKE3 hash of the features.
     pub features: Hash,
-    /// BLAKE3 of all that was decided.
+    /// The BLAKE3 hash of the entire decision.
     pub hash: Hash,
-    /// What was decided.
+    /// The outcome.
     pub outcome: DecisionOutcome,
-    /// Why.
+    /// The reason for the outcome.
     pub cause: DecisionCause,
-    /// What the model's scores are.
+    /// The scale of the model's scores.
     pub scale: ScoreScale,
     /// The score.
     pub score: Score,
     /// The currency.
     pub ledger: LedgerCode,
-    /// What was asked for; zero where no amount was named.
+    /// The requested amount, or zero if none was specified.
     pub amount: Amount,
-    /// The most that is lent.
+    /// The maximum amount that may be lent.
     pub limit: Amount,
-    /// Per cent a year.
+    /// The interest rate in percent per year.
     pub annual_rate: Option<Percent>,
-    /// Over so many periods.
+    /// The number of repayment periods.
     pub periods: Option<u32>,
-    /// The signed records that features came from.
+    /// The signed records that supplied features.
     pub shared: Vec<SharedRecord>,
-    /// While the model is tried out.
+    /// The approval limits, while the model is on trial.
     pub sandbox: Option<Sandbox>,
 }
 
 impl CreditDecision {
-    /// Whether a loan is granted on it.
+    /// Returns whether the decision approves a loan.
     pub fn is_approval(&self) -> bool {
         self.outcome == DecisionOutcome::Approve
     }
 
-    /// What an approval takes of a sandbox: what was asked for, or all that could be.
+    /// Returns the amount that an approval counts against a sandbox: the requested amount, or the limit if
+    /// none was specified.
     pub fn approved(&self) -> Amount {
         if self.amount.is_zero() { self.limit } else { self.amount }
     }

@@ -1,6 +1,6 @@
-//! How models do: what they decide, whether their scores drift, and which of their loans go bad.
+//! Credit model performance: decisions, score drift and bad loans.
 //!
-//! Read from the records of all decisions and loans, as the portfolio is; nothing of it is kept.
+//! Like the portfolio, it is computed from the records of all decisions and loans. Nothing is stored.
 
 use super::Hash;
 use super::order::DecisionOutcome;
@@ -14,46 +14,46 @@ use crate::quantity::LedgerCode;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-/// What a model decided in a month.
+/// A model's decisions in one month.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct MonthOfModel {
-    /// Loans that it granted.
+    /// The number of applications approved.
     pub approved: u64,
-    /// Cases that it left to a person.
+    /// The number of applications referred for manual review.
     pub referred: u64,
-    /// Loans that it did not grant.
+    /// The number of applications declined.
     pub refused: u64,
-    /// Cases by the band of their score; see [`ScoreScale::band`].
+    /// The number of applications in each score band. See [`ScoreScale::band`].
     pub scores: BTreeMap<i64, u64>,
 }
 
-/// Loans that were paid out on a model's decisions.
+/// Totals of the loans disbursed on a model's decisions.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct LoansOfModel {
-    /// How many.
+    /// The number of loans.
     pub loans: u64,
-    /// What was drawn of them.
+    /// The total amount drawn.
     pub drawn: Money,
-    /// Those that do not perform, or were given up.
+    /// The number of loans that are non-performing or written off.
     pub bad_loans: u64,
-    /// What is outstanding of those, or was given up.
+    /// The amount outstanding or written off on the bad loans.
     pub bad: Money,
 }
 
 /// A model's decisions and loans in one currency.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ModelPerformance {
-    /// SHA-256 of its file.
+    /// The SHA-256 hash of the model file.
     pub model: Hash,
     /// The currency.
     pub ledger: LedgerCode,
-    /// What its scores are.
+    /// The scale of the model's scores.
     pub scale: ScoreScale,
-    /// By year and month.
+    /// Decisions by year and month.
     pub months: BTreeMap<(i32, u32), MonthOfModel>,
-    /// By the band of the score.
+    /// Loans by score band.
     pub bands: BTreeMap<i64, LoansOfModel>,
-    /// Of those, loans of people who had none before.
+    /// The subset of loans made to first-time borrowers.
     pub first_time: LoansOfModel,
 }
 
@@ -69,7 +69,7 @@ impl LoansOfModel {
 }
 
 impl Decisions {
-    /// Every model with its decisions and loans, in the order in which they came.
+    /// Returns every model with its decisions and loans, in order of first use.
     pub(crate) fn performance(&self, loans: &Loans, accounts: &Accounts) -> Vec<ModelPerformance> {
         let registered = self.models().iter();
         let mut models: Vec<ModelPerformance> = registered

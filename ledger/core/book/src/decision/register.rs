@@ -1,6 +1,8 @@
-//! What the book keeps of decisions: a record for each, and the models and policies that made them.
+//! The book's register of credit decisions: one record per decision, and the models and policies that made
+//! them.
 //!
-//! **Invariants.** Records are appended, never changed but for who serves their customer. Every index follows from them.
+//! **Invariants.** Records are append-only. Only the flag for whether this shard serves the customer ever
+//! changes. Every index is derived from the records.
 
 use super::order::{CreditDecision, DecisionCause, DecisionOutcome};
 use super::score::{Score, ScoreScale};
@@ -13,13 +15,13 @@ use crate::tables::{Table, TablePage};
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The record is a consent that was withdrawn, no decision.
+/// The outcome value that marks a record as a consent withdrawal rather than a decision.
 const WITHDRAWN: u8 = u8::MAX;
 
-/// Decisions among which open cases are looked for.
+/// The number of most recent decisions that are searched for open referrals.
 const RECENT_DECISIONS_MAX: usize = 100_000;
 
-/// A decision, or a consent that was withdrawn.
+/// A stored decision or consent withdrawal.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct DecisionRecord {
@@ -29,63 +31,63 @@ pub struct DecisionRecord {
     hash: Hash,
     timestamp: u64,
     score: i64,
-    /// The business date, or the date of the stamp where there is none yet.
+    /// The business date, or the date of the timestamp if there is no business date yet.
     day: i32,
-    /// The places of model and policy among those that the book knows.
+    /// The indices of the model and the policy among those registered in the book.
     model: u32,
     policy: u32,
-    /// A [`DecisionOutcome`] by its number, or [`WITHDRAWN`].
+    /// The number of a [`DecisionOutcome`], or [`WITHDRAWN`].
     outcome: u8,
     cause: u8,
-    /// Another shard has the customer.
+    /// Non-zero if the customer has moved to another shard.
     has_moved_away: u8,
     reserved: u8,
 }
 
 const _: () = assert!(size_of::<DecisionRecord>() == 128);
 
-/// A model, in the currency that its policy decides in.
+/// A model, registered for the currency of its policy.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct RegisteredModel {
     pub(crate) hash: Hash,
     pub(crate) ledger: LedgerCode,
     pub(crate) scale: ScoreScale,
-    /// What it approved, ever.
+    /// The number and total amount of all its approvals to date.
     pub(crate) approvals: u64,
     pub(crate) approved: u128,
 }
 
-/// A decision as who looks it up sees it.
+/// A decision as returned by a lookup.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DecisionView {
-    /// Names the case.
+    /// The application's id.
     pub id: u128,
-    /// Whose it is; the case's own id, where it came without an account.
+    /// The applicant's account, or the application's id if it had no account.
     pub account_id: AccountId,
-    /// When it was recorded.
+    /// The time at which the decision was recorded.
     pub timestamp: Timestamp,
-    /// The business date of it, counted from 1970-01-01.
+    /// The business date of the decision, in days since 1970-01-01.
     pub day: i32,
-    /// What was decided.
+    /// The outcome.
     pub outcome: DecisionOutcome,
-    /// Why.
+    /// The reason for the outcome.
     pub cause: DecisionCause,
     /// The score.
     pub score: Score,
-    /// The model's file.
+    /// The hash of the model file.
     pub model: Hash,
-    /// The policy's file.
+    /// The hash of the policy file.
     pub policy: Hash,
-    /// The features.
+    /// The hash of the features.
     pub features: Hash,
-    /// All that was decided.
+    /// The hash of the entire decision.
     pub hash: Hash,
 }
 
-/// Decisions in the order in which they came.
+/// Decision records in insertion order.
 pub(crate) type DecisionTable = PagedTable<DecisionRecord, { per_page::<DecisionRecord>() }>;
 
-/// See the module.
+/// The register of credit decisions. See the module documentation.
 #[derive(Default)]
 pub struct Decisions {
     pub(crate) records: DecisionTable,
@@ -106,7 +108,7 @@ fn to_u32(position: usize) -> u32 {
 }
 
 impl DecisionRecord {
-    /// What was decided; `None` where it is a consent that was withdrawn.
+    /// Returns the outcome, or `None` if the record is a consent withdrawal.
     pub(crate) fn outcome(&self) -> Option<DecisionOutcome> {
         DecisionOutcome::from_number(self.outcome)
     }
@@ -129,7 +131,7 @@ impl DecisionRecord {
 }
 
 impl Decisions {
-    /// The decision of a case.
+    /// Looks up the decision for an application.
     pub fn get(&self, id: u128) -> Option<DecisionView> {
         let record = self.find(id)?;
         let cause = DecisionCause::from_number(record.cause)?;
@@ -148,8 +150,8 @@ impl Decisions {
         })
     }
 
-    /// Cases that a person is to decide, the newest first and `most` at most: they were referred, and nothing was decided for their accounts
-    /// since. Only the latest decisions are looked at.
+    /// Returns the applications awaiting manual review, newest first, up to the given limit. These were
+    /// referred and their accounts have had no later decision. Only the most recent decisions are searched.
     pub fn referred(&self, limit: usize) -> Vec<u128> {
         let mut seen_accounts = BTreeSet::new();
         let latest = self.records.iter().rev().take(RECENT_DECISIONS_MAX);
@@ -160,7 +162,7 @@ impl Decisions {
         open.take(limit).map(|record| record.id).collect()
     }
 
-    /// Whether a consent was withdrawn.
+    /// Returns whether a consent was withdrawn.
     pub fn is_withdrawn(&self, consent: u128) -> bool {
         self.by_consent.contains_key(&consent)
     }
@@ -169,7 +171,7 @@ impl Decisions {
         self.by_case.get(&id).map(|position| self.records.get(to_usize(*position)))
     }
 
-    /// Whether this very decision was recorded for its case.
+    /// Returns whether an identical decision was already recorded for the application.
     pub(crate) fn is_duplicate(&self, account: AccountId, decision: &CreditDecision) -> bool {
         self.find(decision.id)
             .is_some_and(|existing| existing.hash == decision.hash && existing.account == account.get())
@@ -184,13 +186,13 @@ impl Decisions {
         self.models.get(to_usize(*position))
     }
 
-    /// Whether there is room for the model and the policy of a decision.
+    /// Returns whether there is capacity for the decision's model and policy.
     pub(crate) fn has_capacity(&self, decision: &CreditDecision) -> bool {
         (self.model(decision).is_some() || self.models.len() < FILES_MAX)
             && (self.policy_indices.contains_key(&decision.policy) || self.policies.len() < FILES_MAX)
     }
 
-    /// Records a decision that a plan let through.
+    /// Records a decision that passed validation in the planning step.
     pub(crate) fn insert(
         &mut self,
         account: AccountId,
@@ -234,7 +236,7 @@ impl Decisions {
         self.index(to_u32(position));
     }
 
-    /// Records that a consent covers nothing any more.
+    /// Records the withdrawal of a consent.
     pub(crate) fn withdraw(&mut self, account: AccountId, consent: u128, (timestamp, day): (Timestamp, i32)) {
         let (account, timestamp) = (account.get(), timestamp.get());
         let record =
@@ -249,7 +251,7 @@ impl Decisions {
         index.insert(record.id, position);
     }
 
-    /// Customers who move to another shard, or came from one, take their decisions along.
+    /// Applies a shard split. Decisions move between shards with their customers.
     pub(crate) fn split(&mut self, moving: &Slots, side: Side) {
         for position in 0..self.records.len() {
             let record = self.records.get(position);
@@ -273,7 +275,7 @@ impl Decisions {
         }));
     }
 
-    /// Models, policies and the length of the table; none for a book without decisions.
+    /// Serializes the models, the policies and the table length. Empty for a book without decisions.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         if self.records.is_empty() {
@@ -293,10 +295,10 @@ impl Decisions {
         writer.bytes
     }
 
-    /// The decisions of a checkpoint.
+    /// Restores the decisions from a checkpoint.
     ///
     /// # Errors
-    /// In words, where bytes and table are not those of one book.
+    /// Returns an error message if the bytes and the table are inconsistent.
     pub(crate) fn restore(bytes: &[u8], records: DecisionTable) -> Result<Self, String> {
         Self::read(bytes, records).ok_or_else(|| "the decisions of the checkpoint make no sense".to_owned())
     }
@@ -334,7 +336,7 @@ impl Decisions {
         Some(decisions)
     }
 
-    /// Hands out all that decisions are, as bytes: equal for equal books.
+    /// Passes the complete decision state to a callback as bytes. Equal books produce equal bytes.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         if self.records.is_empty() {
             return;
@@ -344,7 +346,7 @@ impl Decisions {
     }
 }
 
-/// What fits a sandbox beside what its model approved before.
+/// Returns whether a decision fits its sandbox, given the model's earlier approvals.
 pub(crate) fn fits_sandbox(registered: Option<&RegisteredModel>, decision: &CreditDecision, today: i32) -> bool {
     let Some(sandbox) = decision.sandbox.filter(|_| decision.is_approval()) else { return true };
     let (approvals, approved) = registered.map_or((0, 0), |registered| (registered.approvals, registered.approved));

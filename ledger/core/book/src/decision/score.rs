@@ -1,4 +1,5 @@
-//! Scores as integers, and the bands by which they are watched: the same for all policies, so that months and shards can be compared.
+//! Fixed-point scores and the bands used to monitor them. The bands are the same for all policies, so that
+//! months and shards can be compared.
 
 use core::fmt;
 use core::str::FromStr;
@@ -12,19 +13,19 @@ const DECIMALS: usize = 10;
 const ONE: i64 = 10_000_000_000;
 
 impl Score {
-    /// So many units of 10^-10.
+    /// Creates a score from units of 10^-10.
     pub const fn new(units: i64) -> Self {
         Self(units)
     }
 
-    /// The units of 10^-10.
+    /// Returns the score in units of 10^-10.
     pub const fn get(self) -> i64 {
         self.0
     }
 }
 
 impl fmt::Display for Score {
-    /// A decimal without zeros at its end.
+    /// Formats the score as a decimal without trailing zeros.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (units, one) = (self.0.unsigned_abs(), ONE.unsigned_abs());
         let sign = if self.0 < 0 { "-" } else { "" };
@@ -39,7 +40,7 @@ impl fmt::Display for Score {
 impl FromStr for Score {
     type Err = ();
 
-    /// Reads digits with at most ten behind the point.
+    /// Parses a decimal with at most ten decimal places.
     fn from_str(text: &str) -> Result<Self, ()> {
         let (is_negative, digits) = text.strip_prefix('-').map_or((false, text), |digits| (true, digits));
         let (integer_part, fraction) = digits.split_once('.').unwrap_or((digits, ""));
@@ -53,18 +54,18 @@ impl FromStr for Score {
 }
 
 named! {
-    /// What a model's scores are.
+    /// The scale of a model's scores.
     ScoreScale {
-        /// A probability from 0 to 1 that a loan goes bad.
+        /// The probability of default, from 0 to 1.
         Probability = 0, "probability";
         /// The points of a scorecard.
         Points = 1, "points";
-        /// The sum of a model's trees.
+        /// The sum of the outputs of a model's trees.
         Sum = 2, "sum";
     }
 }
 
-/// Where the bands of probabilities end: per cent that mean something to a lender.
+/// The upper bounds of the probability bands, at percentages that are meaningful to a lender.
 const PROBABILITY_BAND_BOUNDS: [i64; 9] = [
     50_000_000,
     100_000_000,
@@ -76,12 +77,12 @@ const PROBABILITY_BAND_BOUNDS: [i64; 9] = [
     3_500_000_000,
     5_000_000_000,
 ];
-/// Most scorecards are made so that 20 points double the odds.
+/// The band width for points. Most scorecards are scaled so that 20 points double the odds.
 const POINTS_BAND_WIDTH: i64 = 20 * ONE;
 const SUM_BAND_WIDTH: i64 = ONE / 2;
 
 impl ScoreScale {
-    /// How wide a band is; probabilities have bands of different widths.
+    /// Returns the band width, or `None` for probabilities, whose bands vary in width.
     const fn width(self) -> Option<i64> {
         match self {
             Self::Probability => None,
@@ -90,7 +91,7 @@ impl ScoreScale {
         }
     }
 
-    /// The band of a score: bands are numbered by rising score.
+    /// Returns the band of a score. Bands are numbered in ascending order of score.
     pub fn band(self, score: Score) -> i64 {
         if let Some(width) = self.width() {
             return score.0.checked_div_euclid(width).unwrap_or_default();
@@ -99,7 +100,7 @@ impl ScoreScale {
         i64::try_from(band).unwrap_or_default()
     }
 
-    /// The least score of a band, and the least of the next one.
+    /// Returns the inclusive lower bound and the exclusive upper bound of a band.
     pub fn ends(self, band: i64) -> (Option<Score>, Option<Score>) {
         let Some(width) = self.width() else {
             let end = |index: i64| PROBABILITY_BAND_BOUNDS.get(usize::try_from(index).ok()?).copied().map(Score);

@@ -1,15 +1,17 @@
-//! Interest that deposits earned and that is not posted to them yet, in the general ledger.
+//! General ledger accruals for interest that deposits have earned but that has not been posted to them yet.
 //!
-//! Balances under the same terms are sums, by the tier whose rate they bear: those of a product's savings, and of the
-//! certificates of each of its versions. A day-end moves the sums on by a day, and posts the difference to the day before: interest
-//! expense against interest payable, and of overdrafts interest receivable against interest income. It looks at the accounts whose
-//! balance changed that day, and at no others; a new rate looks at none.
+//! Balances under the same terms are aggregated by rate tier: one group for a product's savings accounts, and
+//! one for the certificates of each product version. Day-end advances the totals by one day and posts the
+//! difference from the previous day: interest expense against interest payable and, for overdrafts, interest
+//! receivable against interest income. It visits only the accounts whose balance changed that day. A rate
+//! change visits none.
 //!
-//! When interest is posted to a deposit, that leaves the sums, and begins anew. While rates of its first months hold for it, a deposit
-//! is in sums of its own with those that were opened on the same day.
+//! When interest is posted to a deposit, its accrual is removed from the totals and restarts. While
+//! introductory rates apply, a deposit is aggregated separately, with the other deposits opened on the same
+//! day.
 //!
-//! **Invariants.** The sums follow from the records of deposits: a checkpoint holds only what was posted, and all deposits enter
-//! the sums of a restored book at its next day-end, with the same result.
+//! **Invariants.** The totals are derived from the deposit records. A checkpoint holds only the posted
+//! amounts. A restored book adds all deposits to the totals at its next day-end, with the same result.
 
 use super::product::DepositProduct;
 use super::register::{Deposits, day};
@@ -18,34 +20,35 @@ use fen_terms::Day;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-/// [`Deposits::group_of`], and the day on which its deposits were opened whose first months last; [`USUAL`] for all others.
+/// The group ([`Deposits::group_of`]) and the opening day of deposits still on introductory rates, or
+/// [`STANDARD_RATES`] for all other deposits.
 pub(crate) type AccrualKey = (u32, i32);
 
-/// Deposits to which no rates of first months apply, or no more.
+/// The key for deposits to which introductory rates do not or no longer apply.
 const STANDARD_RATES: i32 = i32::MIN;
 
-/// Deposits whose balances are added up.
+/// Deposits whose balances are aggregated.
 #[derive(Default)]
 pub(crate) struct Group {
     pub(crate) shares: Shares,
     pub(crate) earned: Accrued,
-    /// Who ever was in it, where it ends with their first months.
+    /// Every deposit that has been in the group, if the group ends with the introductory period.
     pub(crate) members: Vec<u32>,
 }
 
-/// See the module.
+/// Aggregated interest accruals. See the module documentation.
 #[derive(Default)]
 pub(crate) struct Accruals {
     pub(crate) groups: BTreeMap<AccrualKey, Group>,
-    /// What of each group stands in the general ledger: payable, and below zero what is receivable.
+    /// The amounts posted to the general ledger for each group: payable, and receivable as a negative amount.
     pub(crate) posted: BTreeMap<u32, (i128, i128)>,
-    /// All days before this one are in the sums.
+    /// The totals include all days before this one.
     pub(crate) through: Option<Day>,
-    /// By place: whether a deposit is in them.
+    /// Whether each deposit is included in the totals, by deposit index.
     included: Vec<bool>,
-    /// Deposits whose balance changed since.
+    /// Deposits whose balance has changed since the totals were last advanced.
     pub(crate) changed: Vec<u32>,
-    /// Those that are to be counted next.
+    /// Deposits queued to be added to the totals.
     pub(crate) queued: Vec<u32>,
 }
 
@@ -54,12 +57,12 @@ fn to_usize(position: u32) -> usize {
 }
 
 impl Accruals {
-    /// A deposit's record is new, or another.
+    /// Queues a deposit whose record is new or was replaced.
     pub(crate) fn enqueue(&mut self, index: u32) {
         self.queued.push(index);
     }
 
-    /// A deposit's balance is about to change for the first time on a day.
+    /// Records that a deposit's balance is about to change for the first time that day.
     pub(crate) fn mark_changed(&mut self, index: u32) {
         self.changed.push(index);
     }
@@ -76,7 +79,7 @@ impl Accruals {
         self.included[position] = is_included;
     }
 
-    /// A deposit is in the sums of a key from now on.
+    /// Adds a deposit to the totals under `key`.
     pub(crate) fn add_deposit(&mut self, index: u32, key: AccrualKey, earned: &Accrued, shares: &Shares) {
         let totals = self.groups.entry(key).or_default();
         totals.earned.add(earned, true);
@@ -87,7 +90,7 @@ impl Accruals {
         self.set_included(index, true);
     }
 
-    /// What a group earned and was not paid.
+    /// Returns the interest that a group has accrued and not been paid.
     pub(crate) fn earned_by(&self, group: u32) -> Accrued {
         let mut earned = Accrued::default();
         for (_, totals) in self.groups.range((group, STANDARD_RATES)..=(group, i32::MAX)) {
@@ -97,15 +100,16 @@ impl Accruals {
     }
 }
 
-/// The terms by which those accrue that were asked about last: terms with rates of first months are made for a day of opening, and
-/// deposits of one day mostly come together.
+/// A single-entry cache of accrual terms. Terms with introductory rates are built per opening day, and
+/// deposits opened on the same day are usually processed consecutively.
 pub(crate) struct TermsCache<'a> {
     deposits: &'a Deposits,
     last: Option<(AccrualKey, Cow<'a, DepositTerms>)>,
 }
 
 impl TermsCache<'_> {
-    /// As [`Deposits::sums_accrue_by`]. Of a group and a day of opening, these are the terms of one deposit.
+    /// A cached [`Deposits::terms_for_key`]. For a group and an opening day, these are the terms of a single
+    /// deposit.
     pub(crate) fn get(&mut self, key: AccrualKey) -> &DepositTerms {
         let last = self.last.take().filter(|(cached_key, _)| *cached_key == key);
         &self.last.insert(last.unwrap_or_else(|| (key, self.deposits.terms_for_key(key)))).1
@@ -113,14 +117,15 @@ impl TermsCache<'_> {
 }
 
 impl Deposits {
-    /// Whose balances are added to this deposit's: savings follow their product, certificates keep their version.
+    /// Returns the deposit's aggregation group. Savings accounts follow their product, while certificates
+    /// keep their version.
     pub(crate) fn group_of(&self, index: u32) -> u32 {
         let version = self.record(index).version;
         let product = self.version(version);
         if product.terms.term.is_some() { version } else { self.savings_of(product.id) }
     }
 
-    /// The terms that a group accrues by.
+    /// Returns the product version under which a group accrues.
     pub(crate) fn accrual_product(&self, group: u32) -> &DepositProduct {
         let product = self.version(group);
         if product.terms.term.is_some() {
@@ -129,30 +134,30 @@ impl Deposits {
         self.product(product.id).map_or(product, |(_, newest)| newest)
     }
 
-    /// In which sums a deposit is at the end of a day.
+    /// Returns the key of the totals that include a deposit at the end of a day.
     pub(crate) fn accrual_key(&self, index: u32, today: Day) -> AccrualKey {
         let (group, opened_on) = (self.group_of(index), self.record(index).opened_on);
         let has_introductory_rates = self.accrual_product(group).terms.has_first_rates(day(opened_on), today);
         (group, if has_introductory_rates { opened_on } else { STANDARD_RATES })
     }
 
-    /// The terms by which the deposits of a key accrue.
+    /// Returns the terms under which the deposits with this key accrue.
     pub(crate) fn terms_for_key(&self, (group, opened_on): AccrualKey) -> Cow<'_, DepositTerms> {
         let terms = &self.accrual_product(group).terms;
         if opened_on == STANDARD_RATES { Cow::Borrowed(terms) } else { terms.since_opening(day(opened_on)) }
     }
 
-    /// To ask for the terms of many deposits, one after the other.
+    /// Returns a cache for looking up the terms of many deposits in sequence.
     pub(crate) fn terms_cache(&self) -> TermsCache<'_> {
         TermsCache { deposits: self, last: None }
     }
 
-    /// The terms by which one deposit has accrued since its opening.
+    /// Returns the terms under which one deposit has accrued since it was opened.
     pub(crate) fn terms_since_opening(&self, index: u32) -> Cow<'_, DepositTerms> {
         self.accrual_product(self.group_of(index)).terms.since_opening(day(self.record(index).opened_on))
     }
 
-    /// Has deposits enter anew whose first months are over on a day.
+    /// Requeues the deposits whose introductory period has ended by `today`.
     pub(crate) fn end_introductory_rates(&mut self, today: Day) {
         let is_expired = |(group, opened_on): &AccrualKey| {
             *opened_on != STANDARD_RATES && !self.accrual_product(*group).terms.has_first_rates(day(*opened_on), today)
@@ -169,7 +174,7 @@ impl Deposits {
         }
     }
 
-    /// The first day whose interest is still to be posted.
+    /// Returns the first day whose interest has not been posted yet.
     pub(crate) fn accrues_from(&self, index: u32) -> Day {
         let record = self.record(index);
         let terms = &self.version(record.version).terms;
@@ -180,12 +185,12 @@ impl Deposits {
         Accruing { terms }.goes_on_from(from.plus_days(-1).unwrap_or(from))
     }
 
-    /// Whether a deposit earns on a day.
+    /// Returns whether a deposit earns interest on a day.
     pub(crate) fn earns_on(&self, index: u32, today: Day) -> bool {
         self.record(index).is_open() && self.matures_on(index).is_none_or(|matures_on| today < matures_on)
     }
 
-    /// Has all deposits of a group enter anew.
+    /// Requeues all deposits of a group.
     pub(crate) fn requeue_group(&mut self, group: u32) {
         let indices = (0..u32::try_from(self.records.len()).unwrap_or(u32::MAX))
             .filter(|index| self.accruals.is_included(*index));
@@ -197,7 +202,8 @@ impl Deposits {
         self.accruals.groups.retain(|(other, _), _| *other != group);
     }
 
-    /// Before a version of a product comes into force: whether its savings have to be counted anew.
+    /// Requeues a product's savings accounts if a new version requires it. Called before that version takes
+    /// effect.
     pub(crate) fn prepare_product_change(&mut self, product: &DepositProduct, today: Day) {
         let Some((_, current)) = self.product(product.id) else { return };
         if !(Accruing { terms: &current.terms }).goes_on_as(&product.terms, today) {

@@ -1,8 +1,9 @@
-//! What few deposits have beside their records, and their products beside their terms: since when a version is in force, penalties that
-//! were taken, transfers that are good later, overdrawn days that were charged for within a month, payments of months that are over, and
-//! payments that were taken back.
+//! Sparse data that only a few deposits and products have in addition to their records and terms: effective
+//! dates of versions, penalties charged, future-valued transfers, overdrawn days charged within a month,
+//! payment counts of past months, and reversed payments.
 //!
-//! **Invariant.** Books under the rules before behaviour version 5 have none of this, and their checkpoints no bytes of it.
+//! **Invariant.** A book under the rules before behaviour version 5 has none of this data, and its
+//! checkpoints contain no bytes for it.
 
 use super::product::{DepositProduct, OverdrawnDays};
 use crate::codec::{Reader, Writer};
@@ -11,46 +12,49 @@ use fen_deposits::TakenBack;
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// See the module.
+/// Sparse per-deposit and per-product data. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct DepositDetails {
-    /// By the place of a product's version: the bank's day on which it was put in force, where that is known.
+    /// The business date on which each product version took effect, if known, by version index.
     effective_on: BTreeMap<u32, Day>,
-    /// By the place of a deposit: what was taken for breaking its term, in minor units.
+    /// The early withdrawal penalty charged, in minor units, by deposit index.
     pub(crate) penalties: BTreeMap<u32, i128>,
-    /// Penalties of earlier days were taken by older rules, and are in no sum of this book.
+    /// Penalties before this day were charged under older rules and are not included in any total in this
+    /// book.
     pub(crate) penalties_from: Option<Day>,
-    /// By deposit and transfer: what counts from a day that is to come, and how much it is.
+    /// The value date and amount of each future-valued transfer, by deposit and transfer.
     future_valued: BTreeMap<(u32, u128), (Day, i128)>,
-    /// The same by day.
+    /// The future-valued transfers, ordered by value date.
     due: BTreeSet<(Day, u32, u128)>,
-    /// By the place of a deposit: what was charged for the month in which its last period ended.
+    /// The overdrawn days charged for the month in which the last period ended, by deposit index.
     overdrawn: BTreeMap<u32, OverdrawnDays>,
-    /// By deposit and month: how many payments to others there were, where those were more than are free.
+    /// The number of outgoing payments, by deposit and month, for months that exceeded the free allowance.
     payment_counts: BTreeMap<(u32, i32), u16>,
-    /// By deposit and payment, where interest that earns nothing goes first when money is withdrawn.
+    /// Reversed payments, by deposit and payment, for deposits whose withdrawals use non-earning interest
+    /// first.
     reversals: BTreeMap<(u32, u128), TakenBack>,
-    /// By what is on its way to another shard, to take back what a deposit was paid: when that was.
+    /// The timestamp of the original payment to a deposit, by the id of its reversal in flight to another
+    /// shard.
     returns_in_flight: BTreeMap<TransferId, Timestamp>,
 }
 
 impl DepositDetails {
-    /// Whether there is nothing of all this.
+    /// Returns whether there is no data at all.
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
-    /// A version of a product comes into force.
+    /// Records the day on which a product version takes effect.
     pub(crate) fn set_effective_on(&mut self, version: u32, on: Day) {
         self.effective_on.insert(version, on);
     }
 
-    /// The day on which a version came into force; the first of all where none was noted.
+    /// Returns the day on which a version took effect, or the earliest possible day if none was recorded.
     pub(crate) fn effective_on(&self, version: u32) -> Day {
         self.effective_on.get(&version).copied().unwrap_or(Day::MIN)
     }
 
-    /// What of a deposit's balance does not count yet.
+    /// Returns the part of a deposit's balance that has not reached its value date yet.
     pub(crate) fn future_valued(&self, index: u32) -> i128 {
         if self.future_valued.is_empty() {
             return 0;
@@ -59,7 +63,7 @@ impl DepositDetails {
         entries.fold(0, |sum, (_, (_, amount))| sum.saturating_add(*amount))
     }
 
-    /// Has a transfer count from a day to come; or from today on, where none is given.
+    /// Sets a future value date for a transfer. With `None`, the transfer takes value from today.
     pub(crate) fn set_future_value_date(&mut self, index: u32, transfer: u128, future_value: Option<(Day, i128)>) {
         if let Some((on, _)) = self.future_valued.remove(&(index, transfer)) {
             self.due.remove(&(on, index, transfer));
@@ -70,19 +74,20 @@ impl DepositDetails {
         }
     }
 
-    /// The overdrawn days of a month that a deposit was charged for last.
+    /// Returns the overdrawn days of the month for which a deposit was last charged.
     pub(crate) fn overdrawn(&self, index: u32) -> OverdrawnDays {
         self.overdrawn.get(&index).copied().unwrap_or_default()
     }
 
-    /// Notes them; none where there were none.
+    /// Records the overdrawn days charged, unless there were none.
     pub(crate) fn record_overdrawn(&mut self, index: u32, charged: OverdrawnDays) {
         if charged != OverdrawnDays::default() {
             self.overdrawn.insert(index, charged);
         }
     }
 
-    /// More payments than are free were made in a month that is over. Months before `since` are forgotten.
+    /// Records the payment count of a past month that exceeded the free allowance. Discards months before
+    /// `since`.
     pub(crate) fn record_payments(&mut self, index: u32, (month, count): (i32, u16), since: i32) {
         self.prune_payments(index, since);
         if month >= since {
@@ -97,7 +102,8 @@ impl DepositDetails {
         }
     }
 
-    /// A payment of such a month was taken back. How many there were with it; zero where that is not known.
+    /// Removes a reversed payment from the count of such a month. Returns the previous count, or zero if it
+    /// is unknown.
     pub(crate) fn uncount_payment(&mut self, index: u32, month: i32) -> u16 {
         let Some(count) = self.payment_counts.get_mut(&(index, month)) else { return 0 };
         let before = *count;
@@ -105,13 +111,13 @@ impl DepositDetails {
         before
     }
 
-    /// The payments of a deposit that were taken back, as far as that is remembered.
+    /// Returns the reversed payments of a deposit that are still retained.
     pub(super) fn reversals_of(&self, index: u32) -> Vec<(u128, TakenBack)> {
         let entries = self.reversals.range((index, 0)..=(index, u128::MAX));
         entries.map(|((_, payment), reversal)| (*payment, *reversal)).collect()
     }
 
-    /// Notes them all.
+    /// Replaces the reversed payments of a deposit.
     pub(super) fn set_reversals(&mut self, index: u32, reversals: &[(u128, TakenBack)]) {
         for (payment, _) in self.reversals_of(index) {
             self.reversals.remove(&(index, payment));
@@ -119,17 +125,17 @@ impl DepositDetails {
         self.reversals.extend(reversals.iter().map(|(payment, reversal)| ((index, *payment), *reversal)));
     }
 
-    /// What a deposit was paid at a moment is on its way back to another shard.
+    /// Records that a payment received by a deposit at `paid_at` is being returned to another shard.
     pub(crate) fn begin_return(&mut self, id: TransferId, paid_at: Timestamp) {
         self.returns_in_flight.insert(id, paid_at);
     }
 
-    /// It has arrived, or was refused.
+    /// Removes a return that has been delivered or rejected.
     pub(crate) fn end_return(&mut self, id: TransferId) -> Option<Timestamp> {
         if self.returns_in_flight.is_empty() { None } else { self.returns_in_flight.remove(&id) }
     }
 
-    /// A deposit earns no more, or begins anew.
+    /// Discards the data of a deposit that stops earning or restarts.
     pub(crate) fn clear_deposit(&mut self, index: u32) {
         self.prune_payments(index, i32::MAX);
         self.penalties.remove(&index);
@@ -142,7 +148,7 @@ impl DepositDetails {
         }
     }
 
-    /// A deposit of which something counts from a day on, or from one before.
+    /// Returns a deposit and transfer whose value date is on or before the given day.
     pub(crate) fn next_future_valued(&self, by: Day) -> Option<(u32, u128)> {
         self.due.first().filter(|(on, ..)| *on <= by).map(|(_, index, transfer)| (*index, *transfer))
     }
@@ -186,7 +192,7 @@ impl DepositDetails {
         }
     }
 
-    /// The part of it that stands behind all others.
+    /// Writes the section that is stored after all others.
     pub(crate) fn write_reversals(&self, writer: &mut Writer) {
         writer.map(&self.reversals, |writer, ((index, payment), reversal)| {
             writer.u32(*index);
@@ -241,7 +247,7 @@ impl DepositDetails {
         Some(details)
     }
 
-    /// Whether every place is that of one of so many deposits.
+    /// Returns whether every deposit index is below `deposits`.
     pub(crate) fn has_valid_indices(&self, deposits: usize) -> bool {
         let per_transfer = self.future_valued.keys().chain(self.reversals.keys()).map(|(index, _)| index);
         let per_deposit = self.penalties.keys().chain(self.overdrawn.keys());

@@ -1,26 +1,28 @@
-//! Dormant accounts: those that nobody but the bank has moved for as many months as their product says.
+//! Dormant accounts: accounts with no activity, other than the bank's own postings, for the number of months
+//! set by their product.
 //!
-//! A dormant account earns and takes money, and pays none before its customer has shown up. Each account is looked at on the day on
-//! which it would be dormant, had it not moved since it was looked at last: so a day-end finds them in a calendar, a payment only
-//! notes its day, and an account that is in use costs a look every so many months.
+//! A dormant account earns interest and accepts credits, but makes no payments until its customer reactivates
+//! it. Each account is checked on the day on which it would become dormant if it had no activity since its
+//! last check. Day-end therefore finds the accounts in a calendar, a payment only records its date, and an
+//! active account costs one check per dormancy period.
 
 use super::register::{DORMANT, Deposits, day};
 use crate::quantity::AccountSlot;
 use fen_terms::Day;
 
 impl Deposits {
-    /// Whether an account pays nothing before its customer has shown up.
+    /// Returns whether an account is blocked from paying until its customer reactivates it.
     pub(crate) fn is_dormant(&self, slot: AccountSlot) -> bool {
         self.of_account(slot).is_some_and(|index| self.record(index).state & DORMANT != 0)
     }
 
-    /// Since when a deposit is dormant.
+    /// Returns the day on which a deposit became dormant.
     pub(crate) fn dormant_since(&self, index: u32) -> Option<Day> {
         let record = self.record(index);
         (record.state & DORMANT != 0).then(|| day(record.dormant_on))
     }
 
-    /// The day on which a deposit is dormant if it does not move any more.
+    /// Returns the day on which a deposit becomes dormant if it has no further activity.
     pub(crate) fn would_be_dormant_on(&self, index: u32) -> Option<Day> {
         let record = self.record(index);
         let product = self.version(record.version);
@@ -29,7 +31,7 @@ impl Deposits {
         last_activity_on.plus_months(i32::from(product.dormant_after)).filter(|_| can_become_dormant)
     }
 
-    /// Notes when a deposit is to be looked at.
+    /// Schedules a deposit's next dormancy check.
     pub(crate) fn schedule_dormancy_check(&mut self, index: u32) {
         if self.record(index).state & DORMANT == 0 {
             let on = self.would_be_dormant_on(index);

@@ -1,16 +1,19 @@
-//! Deposits: accounts that earn interest, under terms that a product states.
+//! Deposits: accounts that earn interest under the terms of a product.
 //!
-//! An account that is a deposit has a record beside its 128 bytes ([`register`]). The first posting on a business day notes what
-//! stood at the end of the days before; so the record knows the closing balance of every day of the open period, and a day-end
-//! touches only deposits whose interest is to be posted, found by the calendar. What they bear is reckoned by `fen-deposits`,
-//! exactly and rounded once. What few of them have beside that is in `details`.
+//! A deposit account has a record in addition to its 128 bytes ([`register`]). The first posting on a
+//! business day records the closing balance of the preceding days. The record thus has the closing balance of
+//! every day in the open period, and day-end touches only the deposits whose interest is due for posting,
+//! which it finds in a calendar. `fen-deposits` calculates the interest exactly and rounds it once. Data that
+//! only a few deposits need is in `details`.
 //!
-//! **Invariants.** What interest, tax and penalties move, they move by transfers: debits equal credits, and an account tells all
-//! of it. Savings are settled period by period; a term deposit by its whole life, so that breaking it early corrects what was
-//! posted. A posting that an account refuses, such as a closed one, is tried again at each day-end.
+//! **Invariants.** Interest, tax and penalties move money only through transfers, so debits equal credits and
+//! the account shows every movement. Savings accounts are settled period by period. A term deposit is settled
+//! over its entire lifetime, so early withdrawal corrects the earlier postings. A posting that an account
+//! rejects, for example because it is closed, is retried at each day-end.
 //!
-//! **Limits.** One deposit for an account at a time; [`PRODUCTS_MAX`] versions of products; any balance that an account can hold. Interest
-//! that is earned and not posted is told by [`view`], and stands in the general ledger as of the last day-end (`accruals`).
+//! **Limits.** An account has one deposit at a time. There are at most [`PRODUCTS_MAX`] product versions. Any
+//! balance that an account can hold is supported. Accrued but unposted interest is reported by [`view`], and
+//! is in the general ledger as of the last day-end (`accruals`).
 
 mod accruals;
 mod details;
@@ -26,16 +29,16 @@ pub mod view;
 
 pub use sweep::SWEEP_CODE;
 
-/// The code of a transfer of interest.
+/// The transfer code for interest.
 pub const INTEREST_CODE: u16 = 9_401;
-/// The code of tax that is kept back.
+/// The transfer code for withholding tax.
 pub const TAX_CODE: u16 = 9_402;
-/// The code of what is taken for breaking a term.
+/// The transfer code for early withdrawal penalties.
 pub const PENALTY_CODE: u16 = 9_403;
-/// The code of interest that was earned and is not posted.
+/// The transfer code for accrued interest that has not been posted to the deposit.
 pub const ACCRUED_CODE: u16 = 9_404;
-/// The code of what an account costs.
+/// The transfer code for account charges.
 pub const CHARGES_CODE: u16 = 9_405;
 
-/// The most versions of deposit products in one book.
+/// The maximum number of deposit product versions in one book.
 pub const PRODUCTS_MAX: usize = 4_096;

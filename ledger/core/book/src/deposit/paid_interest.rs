@@ -1,15 +1,18 @@
-//! How much of a deposit's balance is interest that it was paid and that earns nothing.
+//! Tracks the part of a deposit's balance that is paid interest and does not itself earn interest.
 //!
-//! That follows from what counts from each day: a day that leaves less on the account than the one before takes such interest first,
-//! and what is posted on a day can go from the next one on. What came and went on a day counts together, so a payment and what takes
-//! it back, with one value day, leave no trace. Where something is to count from another day, all later days follow anew.
+//! It is derived from the movements by value date. A day with a net outflow draws on this interest first, and
+//! interest posted on a day can be drawn from the next day. A day's credits and debits are netted, so a
+//! payment and its reversal with the same value date leave no trace. When a value date changes, all later
+//! days are recalculated.
 //!
-//! Once a payment is taken back, what follows is as if neither had been. On the days before that it stays as it was then.
+//! From the reversal of a payment onwards, the result is as if neither had happened. Earlier days keep the
+//! values that they had at the time.
 //!
-//! **Invariants.** The book notes a day when the next one moves the account; until then it follows from the present balance. What
-//! the last day leaves is the record's `idle`, which every posting keeps up to date.
+//! **Invariants.** The book records a day when the account next moves on a later day. Until then, that day is
+//! derived from the current balance. The result after the last day is the record's `idle`, which every
+//! posting keeps up to date.
 //!
-//! **Limits.** Days are remembered as far as there is room for them ([`value_days`](super::value_days)).
+//! **Limits.** Days are retained as far as capacity allows ([`value_days`](super::value_days)).
 
 use super::register::Deposits;
 use crate::codec::Reader;
@@ -17,46 +20,47 @@ use fen_deposits::{Movement, TakenBack};
 use fen_terms::Day;
 use std::collections::BTreeSet;
 
-/// What a day changed.
+/// The net changes on one value date.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ValueDay {
     pub(super) on: Day,
-    /// What came, less what went, the deposit's own interest apart.
+    /// Credits minus debits, excluding the deposit's own interest.
     pub(super) net_movement: i128,
-    /// Interest that was posted, less its tax.
+    /// The interest posted, net of tax.
     pub(super) posted: i128,
 }
 
-/// See the module. Amounts are in minor units; a balance is what counts by now.
+/// The non-earning interest of one deposit (see the module documentation). Amounts are in minor units. A
+/// balance includes only amounts that have reached their value date.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct PaidInterest {
-    /// Days that are over, without payments that were taken back.
+    /// Completed days, excluding reversed payments.
     pub(super) days: Vec<ValueDay>,
-    /// The day that runs,
+    /// The current day.
     pub(super) on: Day,
-    /// the balance at its beginning, interest that was posted since among it,
+    /// The opening balance of the current day, including interest posted since.
     pub(super) opening: i128,
-    /// and what of that earns nothing.
+    /// The part of the opening balance that does not earn interest.
     pub(super) idle: i128,
-    /// Payments that were taken back, by their ids.
+    /// Reversed payments with their ids.
     pub(super) reversals: Vec<(u128, TakenBack)>,
 }
 
-/// What counts from other days than it did.
+/// The effect of changing value dates.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct ValueDateChange {
-    /// So much more moved on some days.
+    /// The adjustment to the net movement of each affected day.
     pub(crate) net_movement: Vec<(Day, i128)>,
-    /// What was taken back, with the days from which it counts now.
+    /// The reversed payments with their new value dates.
     pub(crate) reversals: Vec<(u128, TakenBack)>,
 }
 
-/// What goes first of what a day took.
+/// Returns the part of a day's net outflow that is drawn from non-earning interest.
 pub(super) fn interest_drawn(idle: i128, net_movement: i128) -> i128 {
     net_movement.saturating_neg().clamp(0, idle.max(0))
 }
 
-/// What each day took of such interest, with all days before it; and what is left.
+/// Returns the cumulative non-earning interest drawn by each day, and the amount remaining.
 fn cumulative_draws(days: &[ValueDay]) -> (Vec<(Day, i128)>, i128) {
     let (mut idle, mut sum) = (0_i128, 0_i128);
     let sums = days.iter().map(|day| {
@@ -68,7 +72,8 @@ fn cumulative_draws(days: &[ValueDay]) -> (Vec<(Day, i128)>, i128) {
     (sums.collect(), idle)
 }
 
-/// What days took of it with all days before them, as it was on each: what was taken back later was still paid.
+/// Returns the cumulative non-earning interest drawn by each day as known on that day, when a payment that
+/// was reversed later still counted.
 fn draws_by_day(days: &[ValueDay], reversals: &[(u128, TakenBack)]) -> Vec<(Day, i128)> {
     let ends: BTreeSet<Day> = reversals.iter().map(|(_, reversal)| reversal.since()).collect();
     let (mut sums, mut from) = (Vec::new(), Day::MIN);
@@ -86,7 +91,7 @@ fn draws_by_day(days: &[ValueDay], reversals: &[(u128, TakenBack)]) -> Vec<(Day,
     sums
 }
 
-/// Changes a day, or the first that is remembered.
+/// Adjusts the given day, or the oldest retained day if that is later.
 fn change(days: &mut Vec<ValueDay>, on: Day, net_movement: i128, posted: i128) {
     let on = days.first().map_or(on, |first| on.max(first.on));
     let position = days.partition_point(|day| day.on < on);
@@ -99,7 +104,7 @@ fn change(days: &mut Vec<ValueDay>, on: Day, net_movement: i128, posted: i128) {
     }
 }
 
-/// Makes one of the two oldest days.
+/// Merges the two oldest days into one.
 pub(super) fn merge_oldest(days: &mut Vec<ValueDay>) {
     let [first, second, ..] = days.as_slice() else { return };
     let (sums, idle) = cumulative_draws(&[*first, *second]);
@@ -110,25 +115,25 @@ pub(super) fn merge_oldest(days: &mut Vec<ValueDay>) {
     days[0] = merged;
 }
 
-/// An amount that holds from each day on: that of the last one by then.
+/// Returns the value of a step function on `day`: the amount of the last step on or before it.
 fn amount_on(steps: &[(Day, i128)], day: Day) -> i128 {
     let count = steps.partition_point(|(on, _)| *on <= day);
     count.checked_sub(1).and_then(|last| steps.get(last)).map_or(0, |(_, amount)| *amount)
 }
 
 impl PaidInterest {
-    /// Begins with what is there on a day.
+    /// Starts tracking from the balance on a day.
     pub(crate) fn new(on: Day, balance: i128, idle: i128) -> Self {
         let first_day = ValueDay { on, net_movement: balance.saturating_sub(idle), posted: idle };
         Self { days: vec![first_day], on, opening: balance, idle, reversals: Vec::new() }
     }
 
-    /// What of a balance earns nothing.
+    /// Returns the part of a balance that does not earn interest.
     pub(crate) fn idle(&self, balance: i128) -> i128 {
         self.idle.saturating_sub(interest_drawn(self.idle, balance.saturating_sub(self.opening)))
     }
 
-    /// Ends the day that runs, unless it is this one.
+    /// Completes the current day if it is before `today`.
     pub(crate) fn begin(&mut self, today: Day, balance: i128) {
         if self.on < today {
             self.end_day(balance);
@@ -144,7 +149,7 @@ impl PaidInterest {
         (self.idle, self.opening) = (self.idle(balance), balance);
     }
 
-    /// Adds interest to the last day that is over: to that one, if it is the day on which it was posted.
+    /// Adds interest to the last completed day if it was posted on that day, otherwise to a new entry.
     fn add_posted(&mut self, on: Day, net: i128) {
         match self.days.last_mut() {
             Some(last) if last.on == on => last.posted = last.posted.saturating_add(net),
@@ -152,8 +157,8 @@ impl PaidInterest {
         }
     }
 
-    /// Interest was posted when a day was over, and is in the balance. It can go from the next day on, to which all belongs that moves
-    /// from now on.
+    /// Records interest that was posted at the end of a day and is included in `balance`. It can be drawn
+    /// from the next day, to which all further movements belong.
     pub(crate) fn post(&mut self, today: Day, balance: i128, net: i128) {
         if self.on <= today {
             self.end_day(balance.saturating_sub(net));
@@ -166,7 +171,8 @@ impl PaidInterest {
         self.opening = self.opening.saturating_add(net);
     }
 
-    /// No more of it is there than the balance with which the day began; and what was charged is none of it, where being overdrawn costs.
+    /// Caps the non-earning interest at the day's opening balance. If overdrafts bear interest, charged
+    /// interest does not count towards it.
     pub(crate) fn bound(&mut self, charges_overdraft_interest: bool) {
         let minimum = if charges_overdraft_interest { 0 } else { self.idle.min(0) };
         let bounded = self.idle.clamp(minimum, self.opening.max(0));
@@ -177,8 +183,9 @@ impl PaidInterest {
         }
     }
 
-    /// What it would be after a change, and if further interest had been posted on some days, which is on the account from now on. With
-    /// how much more of the balance earns from each day on, because less of it went.
+    /// Returns the state after a value date change and additional interest postings on the given days, which
+    /// are in the account from now on. Also returns how much more of the balance earns interest from each
+    /// day, because less of it was withdrawn.
     pub(crate) fn corrected(
         &self,
         balance: i128,
@@ -208,7 +215,7 @@ impl PaidInterest {
         (Self { days, on: current_day.on, opening, idle, reversals }, extra_earning)
     }
 
-    /// A payment was taken back today, and so never was.
+    /// Returns the state after a payment is reversed today, as if it had never been made.
     pub(crate) fn reverse(&self, balance: i128, payment: u128, reversal: TakenBack) -> Self {
         let net_movement = vec![(self.on, reversal.amount), (reversal.paid_on, reversal.amount.saturating_neg())];
         let mut reversals = self.reversals.clone();
@@ -216,8 +223,8 @@ impl PaidInterest {
         self.corrected(balance, &ValueDateChange { net_movement, reversals }, &[]).0
     }
 
-    /// What changes where something that moved counts from another day. A day to come changes today: until then the amount is no part of
-    /// what counts.
+    /// Returns the change caused by moving a transfer to another value date. A future date is applied to
+    /// today, because the amount is excluded from the value-dated balance until then.
     pub(crate) fn revalued(
         &self,
         (payment, is_reversal): (u128, bool),
@@ -239,13 +246,13 @@ impl PaidInterest {
             reversals[position].1 = TakenBack { paid_on, back_on, ..reversal };
             return ValueDateChange { net_movement: Vec::new(), reversals };
         }
-        // One of the two is still to come, so the other one counts by itself.
+        // Either the payment or its reversal is future-valued, so the other counts on its own.
         reversals.remove(position);
         let other = if is_reversal { reversal.paid_on } else { reversal.back_on };
         ValueDateChange { net_movement: vec![(other, negated), (today, amount)], reversals }
     }
 
-    /// What came, less what went, by the day from which it counts.
+    /// Returns the net movements by value date.
     pub(crate) fn movements(&self, balance: i128) -> impl Iterator<Item = Movement> {
         let current_day = (self.on, balance.saturating_sub(self.opening));
         let net_movement = self.days.iter().map(|day| (day.on, day.net_movement)).chain([current_day]);
@@ -255,12 +262,12 @@ impl PaidInterest {
         net_movement.chain(reversals).map(|(on, amount)| Movement { on, amount, booked_on: None })
     }
 
-    /// Payments that were taken back.
+    /// Returns the reversed payments.
     pub(crate) fn reversals(&self) -> Vec<TakenBack> {
         self.reversals.iter().map(|(_, reversal)| *reversal).collect()
     }
 
-    /// From a checkpoint that has all of it in one piece.
+    /// Reads the state from a checkpoint that stores it inline.
     pub(super) fn read(reader: &mut Reader<'_>) -> Option<Self> {
         let on = reader.day()?;
         let (opening, idle) = (reader.u128()?.cast_signed(), reader.u128()?.cast_signed());
@@ -274,18 +281,18 @@ impl PaidInterest {
 }
 
 impl Deposits {
-    /// Whether it is followed what of a deposit's balance is such interest.
+    /// Returns whether non-earning interest is tracked for a deposit.
     pub(crate) fn tracks_paid_interest(&self, index: u32) -> bool {
         self.value_days.contains(index)
     }
 
-    /// What is known of that.
+    /// Returns a deposit's tracked state.
     pub(crate) fn paid_interest(&self, index: u32) -> Option<PaidInterest> {
         let reversals = self.details.reversals_of(index);
         self.value_days.get(index).map(|paid| PaidInterest { reversals, ..paid })
     }
 
-    /// Keeps it.
+    /// Stores a deposit's tracked state.
     pub(crate) fn store_paid_interest(&mut self, index: u32, paid: &PaidInterest) {
         self.value_days.insert(index, paid);
         let mut reversals = paid.reversals.clone();
@@ -296,7 +303,7 @@ impl Deposits {
         self.details.set_reversals(index, &reversals);
     }
 
-    /// Changes it, if it is followed.
+    /// Updates a deposit's state if it is tracked.
     pub(crate) fn update_paid_interest(&mut self, index: u32, change: impl FnOnce(&mut PaidInterest)) -> bool {
         let Some(mut paid) = self.paid_interest(index) else { return false };
         change(&mut paid);
@@ -304,19 +311,19 @@ impl Deposits {
         true
     }
 
-    /// Follows it no more.
+    /// Stops tracking a deposit.
     pub(crate) fn remove_paid_interest(&mut self, index: u32) {
         self.value_days.remove(index);
         self.details.set_reversals(index, &[]);
     }
 
-    /// What of a balance is interest that earns nothing.
+    /// Returns the part of a balance that is non-earning interest.
     pub(super) fn idle(&self, index: u32, balance: i128) -> i128 {
         let value_dated_balance = balance.saturating_sub(self.details.future_valued(index));
         self.value_days.idle(index, value_dated_balance).unwrap_or_else(|| self.record(index).idle)
     }
 
-    /// Brings that up to date in the record.
+    /// Updates the non-earning interest in the deposit's record.
     pub(crate) fn refresh_idle(&mut self, index: u32, balance: i128) {
         let idle = self.idle(index, balance);
         if idle != self.record(index).idle {
@@ -324,7 +331,7 @@ impl Deposits {
         }
     }
 
-    /// The same before the balance changes on a day: the one before may be over.
+    /// Updates the record before a balance change, and completes the previous day if it has ended.
     pub(super) fn begin_value_day(&mut self, index: u32, balance: i128, today: Day) {
         self.refresh_idle(index, balance);
         if self.value_days.is_over(index, today) {
@@ -342,7 +349,7 @@ mod tests {
         Day::parse("2025-12-31").unwrap().plus_days(number.into()).unwrap()
     }
 
-    /// 10,000 that earn 100 a month, posted on the 31st day and the 59th.
+    /// A balance of 10,000 that earns 100 a month, posted on days 31 and 59.
     fn two_months() -> PaidInterest {
         let mut paid = PaidInterest::new(day(1), 0, 0);
         paid.begin(day(31), 10_000);
@@ -377,14 +384,15 @@ mod tests {
     fn value_date_change_recalculates_later_days() {
         let mut paid = two_months();
         paid.begin(day(70), 10_200);
-        // 3,000 went, 200 of them interest; they count from before there was any, and 41 of that were too much.
+        // 3,000 was withdrawn, including 200 of interest. It is back-valued to before any interest was
+        // posted, so 41 of the interest was overpaid.
         assert_eq!(paid.idle(7_200), 0);
         let change = paid.revalued((7, false), -3_000, (day(70), day(20)), day(70));
         let posted = [(day(31), -11), (day(59), -30)];
         let (corrected, extra_earning) = paid.corrected(7_200, &change, &posted);
         assert_eq!(corrected.idle(7_159), 159);
         assert_eq!((amount_on(&extra_earning, day(69)), amount_on(&extra_earning, day(70))), (0, -200));
-        // Back again.
+        // Restore the original value date.
         let change = corrected.revalued((7, false), -3_000, (day(20), day(70)), day(70));
         let (restored, _) = corrected.corrected(7_159, &change, &posted.map(|(on, net)| (on, -net)));
         assert_eq!(restored.idle(7_200), 0);
@@ -405,12 +413,13 @@ mod tests {
         let net_total: i128 = paid.movements(10_150).map(|movement| movement.amount).sum();
         assert_eq!(net_total, 9_950);
         paid.begin(day(80), 10_150);
-        // As if it had never gone, on the days between, too: then 200 less of these earned, and 300 more were there.
+        // Back-value the reversal to the payment date. On the days in between, the balance was then 300
+        // higher, and 200 more of it earned no interest.
         let change = paid.revalued((7, true), 300, (day(75), day(70)), day(80));
         let (corrected, extra_earning) = paid.corrected(10_150, &change, &[]);
         assert_eq!([69, 70, 72, 74, 75].map(|on| amount_on(&extra_earning, day(on))), [0, -200, -150, -150, 0]);
         assert_eq!(corrected.idle(10_150), 150);
-        // What is still to come does not take the payment back yet.
+        // A future-valued reversal does not undo the payment yet.
         let change = corrected.revalued((7, true), 300, (day(70), day(90)), day(80));
         let (later, _) = corrected.corrected(10_150, &change, &[]);
         assert_eq!(later.idle(9_850), 0);

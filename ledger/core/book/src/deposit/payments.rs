@@ -1,21 +1,21 @@
-//! Payments to others, which cost something beyond those that are free in a month.
+//! Outgoing payments, which are charged for beyond a free monthly allowance.
 //!
-//! A record has how many there were in the last month with any, and how many are to be charged for. Of earlier months with more than were
-//! free the details have the count, as long as taking one of them back restores its charge: until the end of the next month, and while
-//! they are not charged for.
+//! A record holds the payment count of the last month that had any, and the number of payments to be charged
+//! for. For earlier months that exceeded the allowance, the details hold the count for as long as a reversal
+//! would refund a charge: until the end of the following month, and until the payments have been charged for.
 
 use super::product::{DepositProduct, month};
 use super::register::{DepositRecord, Deposits, day};
 use fen_terms::Day;
 
-/// A month as far as a record tells it.
+/// Returns the truncated month number that a record stores.
 fn month_code(month: i32) -> u8 {
     let [month_code, ..] = month.to_le_bytes();
     month_code
 }
 
 impl DepositRecord {
-    /// The last month with a payment, by its code, and how many there were in it.
+    /// Returns the code of the last month with a payment, and the number of payments in it.
     fn last_paid(&self) -> (u8, u16) {
         let [_, month, low, high] = self.state.to_le_bytes();
         (month, u16::from_le_bytes([low, high]))
@@ -26,7 +26,7 @@ impl DepositRecord {
         self.state = u32::from_le_bytes([state, month, low, high]);
     }
 
-    /// How many payments are to be charged for, and for how many a charge is to be given back.
+    /// Returns the number of payments to charge for, and the number whose charge is to be refunded.
     pub(crate) fn charged_payments(&self) -> (u32, u32) {
         let payments = self.payments.cast_signed();
         (payments.max(0).unsigned_abs(), payments.min(0).unsigned_abs())
@@ -34,12 +34,12 @@ impl DepositRecord {
 }
 
 impl Deposits {
-    /// Whether payments of a deposit are counted, because they cost something.
+    /// Returns whether a deposit's payments incur a charge and are therefore counted.
     pub(crate) fn charges_for_payments(&self, index: u32) -> bool {
         !self.newest_version(index).charges.payment.is_zero()
     }
 
-    /// How many payments to others are free in a month.
+    /// Returns the number of free outgoing payments per month.
     pub(crate) fn free_payments(&self, index: u32) -> u16 {
         self.newest_version(index).charges.free_payments
     }
@@ -49,12 +49,12 @@ impl Deposits {
         self.product(agreed.id).map_or(agreed, |(_, newest)| newest)
     }
 
-    /// The first month of which taking a payment back restores its charge.
+    /// Returns the earliest month for which reversing a payment refunds its charge.
     fn first_refundable_month(&self, index: u32, today: Day) -> i32 {
         month(day(self.record(index).from)).min(month(today).saturating_sub(1))
     }
 
-    /// A deposit has paid somebody else.
+    /// Counts an outgoing payment from a deposit.
     pub(crate) fn count_payment(&mut self, index: u32, today: Day) {
         let (free, current_month, since) = (self.free_payments(index), month(today), self.first_refundable_month(index, today));
         let (last, before) = self.record(index).last_paid();
@@ -72,7 +72,7 @@ impl Deposits {
         }
     }
 
-    /// One of a day was taken back.
+    /// Removes a reversed payment made on `paid_on` from the counts.
     pub(crate) fn uncount_payment(&mut self, index: u32, paid_on: Day, today: Day) {
         let (free, payment_month) = (self.free_payments(index), month(paid_on));
         if payment_month < self.first_refundable_month(index, today) || paid_on < day(self.record(index).opened_on) {

@@ -1,4 +1,5 @@
-//! A deposit product: terms that many accounts share, and the accounts that their interest goes through.
+//! A deposit product: the terms shared by many accounts, and the control accounts that their interest is
+//! posted through.
 
 use crate::bank_ids::ONES;
 use crate::loan::control::product_bits;
@@ -7,50 +8,53 @@ use fen_deposits::DepositTerms;
 use fen_terms::{Day, Money};
 use std::collections::BTreeMap;
 
-/// The most tiers in all of a product's rates together: so a product fits a record of history.
+/// The maximum number of tiers across all of a product's rates, so that a product fits in one history record.
 pub const TIERS_MAX: usize = 1_000;
 
-/// What an account costs, besides interest. It is taken when a period's interest is posted, as far as the money there goes.
+/// The charges on an account, other than interest. They are taken when a period's interest is posted, up to
+/// the available funds.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Charges {
-    /// Once, with the first posting.
+    /// A one-off charge, taken with the first posting.
     pub opening: Amount,
-    /// For each month that begins in the period.
+    /// The charge for each month that begins in the period.
     pub monthly: Amount,
-    /// For each payment to others,
+    /// The charge for each outgoing payment.
     pub payment: Amount,
-    /// but for so many in each of these months.
+    /// The number of payments that are free in each month.
     pub free_payments: u16,
-    /// For each day at whose end the account is overdrawn by more than is free,
+    /// The charge for each day that ends with an overdraft above the free amount.
     pub overdraft_day: Amount,
-    /// but so much for the days of one month at most; nothing is no bound.
+    /// The cap on daily overdraft charges per month. Zero means no cap.
     pub overdraft_month_max: Amount,
-    /// Whether all of this may overdraw the account, as far as it may be overdrawn.
+    /// Whether charges may overdraw the account, up to its overdraft limit.
     pub may_overdraw: bool,
 }
 
-/// How many days of a month, at whose ends an account was overdrawn by more than is free, were charged for.
+/// The number of days in a month that were charged for because they ended with an overdraft above the free
+/// amount.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct OverdrawnDays {
-    /// The month, with its year, as one number.
+    /// The year and month as a single number.
     pub(crate) month: i32,
     pub(crate) days: u32,
 }
 
-/// Months as one number.
+/// Returns the year and month of a day as a single number.
 pub(crate) fn month(day: Day) -> i32 {
     let (year, month, _) = day.ymd();
     year.saturating_mul(12).saturating_add(i32::try_from(month).unwrap_or(0))
 }
 
 impl Charges {
-    /// How many payments of a period cost something by the rules before behaviour 5, which look at all of its months together.
+    /// Returns the number of chargeable payments in a period under the rules before behaviour version 5,
+    /// which pool the allowance of all its months.
     pub(crate) fn chargeable_payments(&self, months: u32, payments: u32) -> u32 {
-        // An account that is closed before another month begins has the free payments of one all the same.
+        // An account closed before another month begins still gets one month's free payments.
         payments.saturating_sub(u32::from(self.free_payments).saturating_mul(months.max(1)))
     }
 
-    /// What a period costs in which so many payments were not free.
+    /// Returns the charges for a period with the given number of chargeable payments.
     pub(crate) fn for_period(&self, is_first: bool, months: u32, payments: u32) -> Amount {
         let times = |amount: Amount, count: u32| amount.get().saturating_mul(u128::from(count));
         let once = if is_first { self.opening.get() } else { 0 };
@@ -58,8 +62,8 @@ impl Charges {
         Amount::new(once.saturating_add(recurring))
     }
 
-    /// What the days from one to another cost at whose end an account was overdrawn by more than `free`, beside those that `charged`
-    /// has, and counts on in there. `balances` are what stood from each day on.
+    /// Returns the charges for the days in a range that end with an overdraft above `free`. `charged` holds
+    /// the days already charged for and is updated. `balances` gives the balance from each day onwards.
     pub(crate) fn overdraft_charges(
         &self,
         free: Money,
@@ -94,46 +98,47 @@ impl Charges {
         Amount::new(costs)
     }
 
-    /// Whether more is stated than the first products could.
+    /// Returns whether any field added after the original product format is set.
     fn has_extended_fields(&self) -> bool {
         !self.overdraft_day.is_zero() || !self.overdraft_month_max.is_zero() || self.may_overdraw
     }
 }
 
-/// Terms for accounts that earn.
+/// The terms of interest-bearing accounts.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DepositProduct {
-    /// Who it is.
+    /// The product id.
     pub id: u128,
-    /// Its currency.
+    /// The product's currency.
     pub ledger: LedgerCode,
-    /// What its accounts earn.
+    /// The interest terms of its accounts.
     pub terms: DepositTerms,
-    /// What they cost.
+    /// The charges on its accounts.
     pub charges: Charges,
-    /// After so many months without a movement of its customer's own an account is dormant; nothing is never. Certificates never are.
+    /// The number of months without customer activity after which an account becomes dormant. Zero means
+    /// never. Certificates never become dormant.
     pub dormant_after: u16,
 }
 
-/// A control account of a deposit product. Every shard keeps its own part, as of those of loan products.
+/// A control account of a deposit product. As with loan products, each shard keeps its own share.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum DepositRole {
-    /// Expense: interest that was posted.
+    /// Expense: posted interest.
     InterestExpense,
     /// Income: interest on overdrafts, negative rates, penalties.
     InterestIncome,
-    /// Liability: tax that was kept back.
+    /// Liability: withholding tax.
     TaxPayable,
-    /// Liability: interest that was earned and is not posted yet.
+    /// Liability: accrued interest that has not been posted yet.
     InterestPayable,
-    /// Asset: the same of overdrafts.
+    /// Asset: accrued overdraft interest that has not been posted yet.
     InterestReceivable,
     /// Income: charges.
     FeeIncome,
 }
 
 impl DepositRole {
-    /// Every role.
+    /// All roles.
     pub const ALL: [Self; 6] = [
         Self::InterestExpense,
         Self::InterestIncome,
@@ -143,7 +148,7 @@ impl DepositRole {
         Self::FeeIncome,
     ];
 
-    /// The number within the account's id; loans' roles have the lower ones.
+    /// Returns the role's number within the account id. Loan roles use the lower numbers.
     pub const fn number(self) -> u8 {
         match self {
             Self::InterestExpense => 0xf0,
@@ -155,7 +160,7 @@ impl DepositRole {
         }
     }
 
-    /// The account's code.
+    /// Returns the account code.
     pub const fn code(self) -> u16 {
         match self {
             Self::InterestExpense => 9_050,
@@ -167,7 +172,7 @@ impl DepositRole {
         }
     }
 
-    /// The name that people read.
+    /// Returns the display name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::InterestExpense => "deposit_interest_expense",
@@ -180,14 +185,14 @@ impl DepositRole {
     }
 }
 
-/// The control account of a deposit product.
+/// Returns the id of a deposit product's control account.
 pub fn deposit_control_account(product_id: u128, role: DepositRole) -> AccountId {
     let low = u128::from(product_bits(product_id)) << 8 | u128::from(role.number());
     AccountId::new(ONES << 64 | low)
 }
 
 impl DepositProduct {
-    /// Whether more is stated than the first products could.
+    /// Returns whether any field added after the original product format is set.
     pub(crate) fn has_extended_fields(&self) -> bool {
         self.charges.has_extended_fields() || self.dormant_after > 0
     }

@@ -1,7 +1,9 @@
-//! What the book keeps beside accounts that earn: a record for each, and the closing balances of its open period.
+//! The book's register of interest-bearing accounts: one record per deposit, and the closing balances of its
+//! open period.
 //!
-//! **Invariants.** Steps of one deposit are a list in order of days; the present balance stands since `since` and is in the account
-//! itself. Every index follows from the tables, so a checkpoint holds tables alone.
+//! **Invariants.** The steps of a deposit form a list in date order. The current balance has applied since
+//! `since` and is stored in the account itself. Every index is derived from the tables, so a checkpoint holds
+//! only the tables.
 
 use super::accruals::Accruals;
 use super::details::DepositDetails;
@@ -20,53 +22,54 @@ use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// A deposit that is open.
+/// The deposit is open.
 pub(crate) const OPEN: u32 = 1;
-/// Begins anew when it matures.
+/// The deposit renews at maturity.
 pub(crate) const RENEWS: u32 = 2;
-/// Pays nothing before its customer has shown up.
+/// The deposit makes no payments until its customer reactivates it.
 pub(crate) const DORMANT: u32 = 4;
-/// The month of its opening was charged before; of one that is closed, the month of its last day was.
+/// The opening month has already been charged for. On a closed deposit, the month of its last day has.
 pub(crate) const MONTH_CHARGED: u32 = 8;
 
-/// No day-end has anything to post.
+/// The wake date of a deposit for which no day-end has anything to post.
 pub(crate) const NEVER: i32 = i32::MAX;
 
-/// A deposit.
+/// The stored record of a deposit.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct DepositRecord {
-    /// Interest that was posted since it was opened, less what was taken back.
+    /// The interest posted since opening, less reversals.
     pub(crate) interest: i128,
-    /// Tax that was kept back of it.
+    /// The tax withheld from that interest.
     pub(crate) tax: i128,
-    /// What of the account's balance earns nothing: interest that does not earn interest yet.
+    /// The non-earning part of the account's balance: interest that does not earn interest yet.
     pub(crate) idle: i128,
-    /// Whose.
+    /// The deposit's account.
     pub(crate) account: AccountSlot,
-    /// The place of its product's version among all.
+    /// The index of its product version among all versions.
     pub(crate) version: u32,
-    /// Its first day.
+    /// The opening day.
     pub(crate) opened_on: i32,
     /// The first day of the open period.
     pub(crate) from: i32,
-    /// Since when the present balance stands.
+    /// The day from which the current balance applies.
     pub(crate) since: i32,
-    /// The day at whose beginning something is to be posted for the days before.
+    /// The day at the start of which a posting for the preceding days is due.
     pub(crate) wakes_on: i32,
-    /// The number, plus one, of the oldest closing balance that is still needed.
+    /// The index, plus one, of the oldest closing balance that is still needed.
     pub(crate) first_step: u32,
-    /// The same of the newest.
+    /// The index, plus one, of the newest closing balance.
     pub(crate) last_step: u32,
-    /// [`OPEN`], [`RENEWS`], [`DORMANT`], [`MONTH_CHARGED`] in the first byte. From behaviour 5 on the second has the last month with
-    /// a payment to others, as far as it fits, and the upper half how many there were in it.
+    /// The first byte holds [`OPEN`], [`RENEWS`], [`DORMANT`] and [`MONTH_CHARGED`]. From behaviour version
+    /// 5, the second byte holds the truncated number of the last month with an outgoing payment, and the
+    /// upper half holds that month's payment count.
     pub(crate) state: u32,
-    /// Payments to others that were not charged for yet; from behaviour 5 on those that are not free, less those that were charged for
-    /// and taken back since, with a sign.
+    /// Outgoing payments that have not been charged for yet. From behaviour version 5 this is signed:
+    /// chargeable payments, minus those that were charged for and later reversed.
     pub(crate) payments: u32,
-    /// The last day on which somebody else than the bank moved it; zero where nobody has.
+    /// The last day with activity not initiated by the bank, or zero if there has been none.
     pub(crate) last_activity_on: i32,
-    /// The day on which it is looked at whether it is dormant, or since when it is; zero where that is never.
+    /// The day of the next dormancy check, or the day on which the deposit became dormant. Zero means never.
     pub(crate) dormant_on: i32,
 }
 
@@ -80,46 +83,46 @@ impl DepositRecord {
     }
 }
 
-/// What stood from a day on, until the next step's.
+/// A balance that applies from a day until the next step.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct Step {
     balance: i128,
     on: i32,
-    /// The number of the next one, plus one.
+    /// The index of the next step, plus one.
     next: u32,
     reserved: u64,
 }
 
-/// The records of deposits, by their place.
+/// The deposit records, by index.
 pub(crate) type Records = PagedTable<DepositRecord, { per_page::<DepositRecord>() }>;
 /// Closing balances.
 pub(crate) type Steps = PagedTable<Step, { per_page::<Step>() }>;
 
-/// See the module.
+/// The register of deposits. See the module documentation.
 #[derive(Default)]
 pub struct Deposits {
-    /// Every version of every product, in the order in which they came into force.
+    /// Every version of every product, in the order in which they took effect.
     versions: Vec<DepositProduct>,
     pub(crate) records: Records,
     steps: Steps,
-    /// The number, plus one, of a step that is free; its `next` is another.
+    /// The index, plus one, of the head of the free list of steps, which is linked through `next`.
     free: u32,
-    /// By account: the place of its record, plus one.
+    /// The index, plus one, of each account's deposit record.
     of_account: Vec<u32>,
     wakes: BTreeSet<(i32, u32)>,
-    /// When deposits that are not dormant are looked at whether they are.
+    /// The schedule of dormancy checks for deposits that are not dormant.
     dormancy_checks: BTreeSet<(i32, u32)>,
-    /// What goes from one to another at the end of a day.
+    /// The end-of-day sweeps between accounts.
     pub(crate) sweeps: Sweeps,
-    /// What few of them have beside their records.
+    /// Sparse data that only a few deposits have.
     pub(crate) details: DepositDetails,
-    /// What counted from each day, of those whose interest earns nothing itself.
+    /// Movements by value date, for deposits whose interest does not itself earn interest.
     pub(crate) value_days: ValueDays,
-    /// What was earned and is not posted.
+    /// Interest that has accrued but has not been posted.
     pub(crate) accruals: Accruals,
     up_to_date: UpToDateCache,
-    /// From which day a transfer of a deposit counts, where that was said.
+    /// The explicitly specified value dates of deposit transfers.
     specified_value_date: BTreeMap<(u32, u128), i32>,
 }
 
@@ -131,19 +134,19 @@ pub(super) fn to_u32(position: usize) -> u32 {
     u32::try_from(position).expect("a shard holds fewer than 2^32 deposits and closing balances")
 }
 
-/// The day of a number that a record holds.
+/// Converts a day number stored in a record to a day.
 pub(crate) fn day(number: i32) -> Day {
     Day::from_number(number).unwrap_or(Day::MAX)
 }
 
-/// What an account holds for its holder: below zero is an overdraft.
+/// Returns an account's balance from the holder's point of view. A negative balance is an overdraft.
 pub(crate) fn balance(account: &Account) -> i128 {
     let signed = |amount: Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     signed(account.credits_posted).saturating_sub(signed(account.debits_posted))
 }
 
 impl Deposits {
-    /// The version of a product that is in force, and its place among all.
+    /// Returns the current version of a product and its index among all versions.
     pub(crate) fn product(&self, id: u128) -> Option<(u32, &DepositProduct)> {
         let found = self.versions.iter().enumerate().rev().find(|(_, product)| product.id == id);
         found.map(|(position, product)| (to_u32(position), product))
@@ -153,7 +156,7 @@ impl Deposits {
         &self.versions[to_usize(position)]
     }
 
-    /// Which version of its product, counted from 1.
+    /// Returns the 1-based version number within the version's product.
     pub(crate) fn version_number(&self, position: u32) -> u32 {
         let id = self.version(position).id;
         to_u32(
@@ -170,7 +173,7 @@ impl Deposits {
         self.versions.push(product);
     }
 
-    /// The place of an account's record; the last one, where it was a deposit more than once.
+    /// Returns the index of an account's deposit record, or of the latest one if the account has had several.
     pub(crate) fn of_account(&self, slot: AccountSlot) -> Option<u32> {
         self.of_account.get(to_usize(slot.get())).and_then(|position| position.checked_sub(1))
     }
@@ -185,19 +188,20 @@ impl Deposits {
         record
     }
 
-    /// Whether an account's record already has all that a posting on that day leaves in it.
+    /// Returns whether an account's record already reflects everything that a posting on `today` would write
+    /// to it.
     #[inline]
     pub(crate) fn is_up_to_date(&self, slot: AccountSlot, today: Day) -> bool {
         self.up_to_date.has(slot, today) && self.sweeps.is_empty()
     }
 
-    /// Looks ahead: what [`Deposits::has_noted`] will read.
+    /// Prefetches the cache entry that [`Deposits::is_up_to_date`] will read.
     #[inline]
     pub(crate) fn prefetch_up_to_date(&self, slot: AccountSlot) -> u64 {
         self.up_to_date.peek(slot)
     }
 
-    /// Marks a record that has all that the payments of that day leave in it.
+    /// Marks a record as up to date if further payments on `today` would not change it.
     pub(crate) fn mark_up_to_date(&mut self, index: u32, today: Day) {
         let record = self.record(index);
         let is_current = record.since >= today.number() && record.last_activity_on == today.number() && record.idle <= 0;
@@ -206,12 +210,12 @@ impl Deposits {
         }
     }
 
-    /// Whether it was agreed how long a deposit stays.
+    /// Returns whether a deposit has a fixed term.
     pub(crate) fn is_term(&self, index: u32) -> bool {
         self.version(self.record(index).version).terms.term.is_some()
     }
 
-    /// The day on which a term deposit matures.
+    /// Returns the maturity date of a term deposit.
     pub(crate) fn matures_on(&self, index: u32) -> Option<Day> {
         let record = self.record(index);
         match self.version(record.version).terms.term? {
@@ -220,7 +224,8 @@ impl Deposits {
         }
     }
 
-    /// Of payments that were counted by the older rule, which looks at all months of a period together, what is free goes.
+    /// Migrates payment counts from the older rule, which pools all months of a period, by subtracting the
+    /// free allowance.
     pub(crate) fn count_payments_by_month(&mut self) {
         for index in 0..to_u32(self.records.len()) {
             let payments = self.record(index).payments;
@@ -253,20 +258,21 @@ impl Deposits {
         }
     }
 
-    /// The first day at whose beginning something is to be swept or posted, or an account may be dormant.
+    /// Returns the first day at the start of which a sweep, a posting or a dormancy check is due.
     pub(crate) fn first_wake(&self) -> Option<Day> {
         let first = |of: &BTreeSet<(i32, u32)>| of.first().map(|(on, _)| day(*on));
         [first(&self.wakes), first(&self.dormancy_checks), self.sweeps.next_check_on()].into_iter().flatten().min()
     }
 
-    /// The first deposit that may be dormant by a day; it is not looked at again before [`Deposits::look_on`] says when.
+    /// Takes the first deposit whose dormancy check is due by the given day. It is not checked again until
+    /// [`Deposits::set_dormancy_check`] reschedules it.
     pub(crate) fn next_dormancy_check(&mut self, by: Day) -> Option<u32> {
         let (_, index) = *self.dormancy_checks.first().filter(|(on, _)| *on <= by.number())?;
         self.set_dormancy_check(index, None);
         Some(index)
     }
 
-    /// When a deposit that is not dormant is to be looked at whether it is.
+    /// Schedules or cancels the dormancy check of a deposit that is not dormant.
     pub(crate) fn set_dormancy_check(&mut self, index: u32, on: Option<Day>) {
         let (before, on) = (self.record(index).dormant_on, on.map_or(0, Day::number));
         if before == on {
@@ -279,7 +285,8 @@ impl Deposits {
         }
     }
 
-    /// The first deposit that wakes by a day; it sleeps until [`Deposits::wake_on`] says when next.
+    /// Takes the first deposit that is due to wake by the given day. It does not wake again until
+    /// [`Deposits::wake_on`] reschedules it.
     pub(crate) fn wake(&mut self, by: Day) -> Option<u32> {
         self.wakes.first().filter(|(on, _)| *on <= by.number())?;
         let (_, index) = self.wakes.pop_first()?;
@@ -287,7 +294,7 @@ impl Deposits {
         Some(index)
     }
 
-    /// Looks ahead: those that wake next, by a day.
+    /// Returns the deposits that are next to wake by the given day, for prefetching.
     pub(crate) fn next_to_wake(&self, by: Day) -> impl Iterator<Item = u32> {
         self.wakes.iter().take_while(move |(on, _)| *on <= by.number()).map(|(_, index)| *index)
     }
@@ -304,7 +311,7 @@ impl Deposits {
         }
     }
 
-    /// Notes what stood since [`DepositRecord::since`], before it changes on a later day.
+    /// Records the balance that has applied since [`DepositRecord::since`], before it changes on a later day.
     pub(crate) fn record_closing_balance(&mut self, index: u32, balance: i128, today: Day) {
         self.begin_value_day(index, balance, today);
         let (since, idle) = (self.record(index).since, self.non_earning_balance(index));
@@ -319,18 +326,18 @@ impl Deposits {
         self.record_mut(index).since = today.number();
     }
 
-    /// What of a deposit's balance earns nothing today.
+    /// Returns the part of a deposit's balance that earns no interest today.
     pub(crate) fn non_earning_balance(&self, index: u32) -> i128 {
         self.record(index).idle.saturating_add(self.details.future_valued(index))
     }
 
-    /// Every version of a product, the newest first, each with its place among all.
+    /// Returns every version of a product, newest first, each with its index among all versions.
     pub(crate) fn versions_of(&self, id: u128) -> impl Iterator<Item = (u32, &DepositProduct)> {
         let versions = self.versions.iter().enumerate().rev().filter(move |(_, product)| product.id == id);
         versions.map(|(position, product)| (to_u32(position), product))
     }
 
-    /// Savings that are open under a product.
+    /// Returns the open savings accounts of a product.
     pub(crate) fn savings_under(&self, id: u128) -> Vec<u32> {
         let is_match = |index: &u32| {
             let product = self.version(self.record(*index).version);
@@ -339,7 +346,7 @@ impl Deposits {
         (0..to_u32(self.records.len())).filter(is_match).collect()
     }
 
-    /// Adds the youngest closing balance.
+    /// Appends the newest closing balance.
     fn push_step(&mut self, index: u32, on: i32, balance: i128) {
         let last_step = self.record(index).last_step;
         let step = Step { balance, on, next: 0, reserved: 0 };
@@ -359,18 +366,18 @@ impl Deposits {
         self.record_mut(index).last_step = link;
     }
 
-    /// From which day a transfer counts, where that was said.
+    /// Returns a transfer's value date, if one was specified.
     pub(crate) fn specified_value_date(&self, index: u32, transfer: TransferId) -> Option<Day> {
         self.specified_value_date.get(&(index, transfer.get())).map(|on| day(*on))
     }
 
-    /// All that was said so of a deposit.
+    /// Returns all specified value dates of a deposit.
     pub(crate) fn value_dates(&self, index: u32) -> Vec<(TransferId, Day)> {
         let entries = self.specified_value_date.range((index, 0)..=(index, u128::MAX));
         entries.map(|((_, transfer), on)| (TransferId::new(*transfer), day(*on))).collect()
     }
 
-    /// The same of all deposits, with the place of each.
+    /// Returns the specified value dates of all deposits, each with its deposit index.
     pub(crate) fn all_value_dates(&self) -> impl Iterator<Item = (u32, TransferId, Day)> {
         self.specified_value_date.iter().map(|((index, transfer), on)| (*index, TransferId::new(*transfer), day(*on)))
     }
@@ -379,7 +386,7 @@ impl Deposits {
         self.specified_value_date.insert((index, transfer.get()), on.number());
     }
 
-    /// Adds an amount to what stood at the end of some days that are over.
+    /// Adds an amount to the closing balances of a range of past days.
     pub(crate) fn shift(&mut self, index: u32, (from, to): (Day, Day), amount: i128) {
         if from >= to || amount == 0 {
             return;
@@ -403,30 +410,30 @@ impl Deposits {
         }
     }
 
-    /// What earned before the balance last changed.
+    /// Returns the interest-earning balance before the last change.
     pub(crate) fn last_closing(&self, index: u32) -> i128 {
         let last = self.record(index).last_step.checked_sub(1);
         last.map_or(0, |last| self.steps.get(to_usize(last)).balance)
     }
 
-    /// Whether there are deposits, open or not.
+    /// Returns whether any deposits exist, open or closed.
     pub(crate) fn has_any(&self) -> bool {
         !self.records.is_empty()
     }
 
-    /// The place of a product's first version for savings.
+    /// Returns the index of a product's first savings version.
     pub(crate) fn savings_of(&self, id: u128) -> u32 {
         let is_match = |product: &DepositProduct| product.id == id && product.terms.term.is_none();
         to_u32(self.versions.iter().position(is_match).unwrap_or_default())
     }
 
-    /// Has all deposits enter the sums of what is earned anew.
+    /// Resets the accrual totals and requeues all deposits.
     pub(crate) fn reset_accruals(&mut self) {
         self.accruals = Accruals::default();
         (0..to_u32(self.records.len())).for_each(|index| self.accruals.enqueue(index));
     }
 
-    /// What earned from each day on, up to the present balance of the account.
+    /// Returns the interest-earning balance from each day onwards, ending with the account's current balance.
     pub(crate) fn balances(&self, index: u32, present: i128) -> Vec<(Day, i128)> {
         let record = self.record(index);
         let mut balances = Vec::new();
@@ -441,7 +448,7 @@ impl Deposits {
         balances
     }
 
-    /// Forgets closing balances that no day from `from` on needs.
+    /// Frees the closing balances that are not needed for `from` or any later day.
     pub(crate) fn prune_steps_before(&mut self, index: u32, from: Day) {
         while let Some(first) = self.record(index).first_step.checked_sub(1) {
             let next = self.steps.get(to_usize(first)).next;
@@ -484,7 +491,8 @@ impl Deposits {
         self.records.has_frozen() || self.steps.has_frozen() || self.value_days.table.has_frozen()
     }
 
-    /// Products and the lengths of the tables as bytes that tell their own end; none for a book without deposits.
+    /// Serializes the products and table lengths in a self-delimiting format. Empty for a book without
+    /// deposits.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         if self.is_empty() {
@@ -511,7 +519,7 @@ impl Deposits {
         writer.bytes
     }
 
-    /// What the first books with deposits did not know; nothing where there is none of it.
+    /// Writes the fields added after the original deposit format. Writes nothing if none is in use.
     fn write_extensions(&self, writer: &mut Writer) {
         let extended = self.versions.iter().enumerate().filter(|(_, product)| product.has_extended_fields());
         let extended: Vec<(usize, &DepositProduct)> = extended.collect();
@@ -561,7 +569,7 @@ impl Deposits {
         }
         self.value_days = ValueDays::restore(value_days)?;
         if format_version == 2 {
-            // What each deposit's days were stood here before they had pages of their own.
+            // In this format, each deposit's value days were stored inline rather than in their own pages.
             let paid = reader.map(|reader| Some((reader.u32()?, PaidInterest::read(reader)?)))?;
             for (index, paid) in &paid {
                 self.value_days.insert(*index, paid);
@@ -573,10 +581,10 @@ impl Deposits {
         fits.then_some(())
     }
 
-    /// The deposits of a checkpoint.
+    /// Restores the deposits from a checkpoint.
     ///
     /// # Errors
-    /// In words, where bytes and tables are not those of one book.
+    /// Returns an error message if the bytes and the tables are inconsistent.
     pub(crate) fn restore(
         bytes: &[u8],
         records: Records,
@@ -625,7 +633,7 @@ impl Deposits {
         Some(deposits)
     }
 
-    /// Hands out all that deposits are, as bytes: equal for equal books.
+    /// Passes the complete deposit state to a callback as bytes. Equal books produce equal bytes.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         if self.is_empty() {
             return;

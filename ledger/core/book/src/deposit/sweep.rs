@@ -1,12 +1,13 @@
-//! Sweeps: what a current account has above a ceiling goes to savings at the end of each day, and what it lacks to a floor comes
-//! back, as far as the savings go.
+//! Sweeps: at the end of each day, a current account's balance above a ceiling moves to savings, and a
+//! shortfall below a floor is topped up from savings as far as they cover it.
 //!
-//! A day-end looks at accounts whose balance changed, and at those that are still below their floor; at no others. Money is swept
-//! before interest is posted, so that a day's closing balances are those after its sweeps.
+//! Day-end checks only accounts whose balance changed and accounts that are still below their floor. Sweeps
+//! run before interest is posted, so a day's closing balances include its sweeps.
 //!
-//! **Invariants.** Only what is free is swept: no reservation, hold or spending rule is broken by it, and nothing leaves the accounts
-//! of a customer who may not pay, or a dormant one. No account gives and takes by two sweeps, so money never goes in a circle. A sweep
-//! whose other account earns no more ends.
+//! **Invariants.** Only available funds are swept: a sweep never violates a reservation, hold or spending
+//! rule, and never debits a dormant account or the accounts of a customer who is blocked from paying. No
+//! account is both the source of one sweep and the target of another, so there are no cycles. A sweep ends
+//! when its target account stops earning interest.
 
 use super::register::Deposits;
 use crate::codec::{Reader, Writer};
@@ -14,17 +15,17 @@ use crate::quantity::{AccountId, AccountSlot, Amount};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The code of a transfer between two deposits of a sweep.
+/// The code of a sweep transfer between two deposits.
 pub const SWEEP_CODE: u16 = 9_406;
 
-/// What is agreed on an account's money at the end of a day.
+/// An account's end-of-day sweep agreement.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Sweep {
-    /// The other deposit.
+    /// The target deposit.
     pub to: AccountId,
-    /// What is above goes there.
+    /// The balance above this amount moves to the target.
     pub ceiling: Option<Amount>,
-    /// What is missing to this comes back.
+    /// A balance below this amount is topped up from the target.
     pub floor: Option<Amount>,
 }
 
@@ -41,20 +42,20 @@ impl Sweep {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SweepEntry {
     pub(crate) sweep: Sweep,
-    /// The place of the other deposit.
+    /// Index of the target deposit.
     pub(crate) to: u32,
-    /// The day at whose beginning the account is looked at; nothing where it did not change.
+    /// The day at whose start the account is next checked. `None` if its balance has not changed.
     pub(crate) check_on: Option<Day>,
 }
 
-/// Sweeps by the place of the deposit that they are agreed on.
+/// All sweeps, keyed by the index of their source deposit.
 #[derive(Default)]
 pub(crate) struct Sweeps {
     by_deposit: BTreeMap<u32, SweepEntry>,
     pending_checks: BTreeSet<(Day, u32)>,
-    /// How many sweeps go to a deposit.
+    /// Number of sweeps that target each deposit.
     pub(crate) inbound_counts: BTreeMap<u32, u32>,
-    /// The day at whose beginning all was swept last: what changes then is looked at a day later.
+    /// The day at whose start sweeps last ran. Changes made at that point are checked one day later.
     pub(crate) through: Option<Day>,
 }
 
@@ -63,12 +64,12 @@ impl Sweeps {
         self.by_deposit.is_empty()
     }
 
-    /// What is agreed on a deposit.
+    /// Returns the sweep on a deposit.
     pub(crate) fn get(&self, index: u32) -> Option<&Sweep> {
         self.by_deposit.get(&index).map(|entry| &entry.sweep)
     }
 
-    /// The first day at whose beginning an account is to be looked at.
+    /// Returns the earliest day at whose start an account must be checked.
     pub(crate) fn next_check_on(&self) -> Option<Day> {
         self.pending_checks.first().map(|(on, _)| *on)
     }
@@ -99,7 +100,7 @@ impl Sweeps {
         }
     }
 
-    /// The balance of a swept account changes on a day: it is looked at when that is over.
+    /// Records that a swept account's balance changed today, and schedules a check for the end of the day.
     pub(crate) fn mark_changed(&mut self, index: u32, today: Day) {
         let after = self.through.map_or(today, |through| through.max(today));
         if let Some(entry) = self.by_deposit.get_mut(&index).filter(|entry| entry.check_on.is_none())
@@ -110,7 +111,8 @@ impl Sweeps {
         }
     }
 
-    /// The first account that is to be looked at by a day; its balance has to change before it is looked at again.
+    /// Pops the first account that is due for a check by the given day. It is not checked again until its
+    /// balance changes.
     pub(crate) fn pop_due(&mut self, deadline: Day) -> Option<(u32, SweepEntry)> {
         let (on, index) = *self.pending_checks.first().filter(|(on, _)| *on <= deadline)?;
         self.pending_checks.remove(&(on, index));
@@ -142,7 +144,7 @@ impl Sweeps {
         Some(sweeps)
     }
 
-    /// Whether every place is that of one of so many deposits.
+    /// Returns whether every deposit index is less than `deposits`.
     pub(crate) fn indexes_in_bounds(&self, deposits: usize) -> bool {
         let is_in_bounds = |index: u32| usize::try_from(index).is_ok_and(|index| index < deposits);
         self.by_deposit.iter().all(|(index, entry)| is_in_bounds(*index) && is_in_bounds(entry.to))
@@ -150,7 +152,7 @@ impl Sweeps {
 }
 
 impl Deposits {
-    /// The place of an account's deposit, if it is open and has no term.
+    /// Returns the index of an account's deposit, if it is open and has no fixed term.
     pub(crate) fn sweepable_deposit(&self, slot: AccountSlot) -> Option<u32> {
         let index = self.of_account(slot)?;
         let record = self.record(index);

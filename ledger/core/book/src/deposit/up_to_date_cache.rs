@@ -1,10 +1,11 @@
 //! A cache of the accounts whose deposit records are up to date for the day.
 //!
-//! What a payment leaves in a deposit's record is nearly always the first one's of its day: the closing balance of the days before,
-//! and that it moved. The later ones would look the record up for nothing, in memory that no cache holds; two bytes say so here.
+//! Almost always, only the first payment of a day changes a deposit's record: it stores the closing balance
+//! of the preceding days and the date of the activity. Later payments would take a CPU cache miss on the
+//! record for nothing. Two bytes per account in this cache avoid that.
 //!
-//! **Invariant.** Looking a record up in spite of its entry changes nothing. So checkpoints leave the cache out, and a restored book
-//! starts with an empty one.
+//! **Invariant.** Looking up a record despite its cache entry changes nothing. Checkpoints therefore omit the
+//! cache, and a restored book starts with an empty one.
 
 use crate::accounts::slot_to_index;
 use crate::quantity::AccountSlot;
@@ -12,15 +13,16 @@ use fen_terms::Day;
 
 #[derive(Default)]
 pub(crate) struct UpToDateCache {
-    /// Counts days and whatever else ends all that is said here.
+    /// The current generation. It advances on each new day and on anything else that invalidates the entire
+    /// cache.
     generation: u16,
     day: Option<Day>,
-    /// By account: the turn in which it was noted.
+    /// The generation in which each account was cached.
     generations: Vec<u16>,
 }
 
 impl UpToDateCache {
-    /// Whether an account's record is up to date for that day.
+    /// Returns whether an account's record is up to date for `today`.
     #[inline]
     pub(crate) fn has(&self, slot: AccountSlot, today: Day) -> bool {
         self.day == Some(today) && self.generations.get(slot_to_index(slot)) == Some(&self.generation)

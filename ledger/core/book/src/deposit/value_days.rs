@@ -1,9 +1,11 @@
-//! The value days of deposits, by which [`PaidInterest`] is known: one record for each deposit, in pages of their own.
+//! Per-day value date history of deposits, from which [`PaidInterest`] is restored. One record per deposit,
+//! in a separate paged table.
 //!
-//! A day takes four to eight bytes, so a record has room for a hundred days and more. Where it has no more, its oldest days become one:
-//! what is to count from an earlier day counts from the first that is remembered.
+//! A day takes four to eight bytes, so a record holds a hundred days or more. When it is full, its oldest
+//! days are merged, and any earlier value date is treated as the first retained day.
 //!
-//! **Invariant.** A record that is free is all zeros. Which are, and whose the others are, follows from the table.
+//! **Invariant.** A free record is all zeros. The free list and the owner of each record are derived from the
+//! table.
 
 use super::paid_interest::{PaidInterest, ValueDay, interest_drawn, merge_oldest};
 use super::register::{to_u32, to_usize};
@@ -12,19 +14,19 @@ use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
-/// Bytes for the days of one deposit.
+/// Bytes available for one deposit's days.
 const DAYS_BYTES_MAX: usize = 598;
 
-/// A deposit's value days, packed.
+/// A deposit's value days in packed form.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct PackedDays {
     opening: i128,
     idle: i128,
-    /// The place of the deposit, plus one; zero where the record is free.
+    /// The deposit's index plus one, or zero if the record is free.
     owner: u32,
     on: i32,
-    /// How many bytes of `days` are used.
+    /// Number of bytes used in `days`.
     len: u16,
     days: [u8; DAYS_BYTES_MAX],
 }
@@ -37,19 +39,19 @@ impl Default for PackedDays {
     }
 }
 
-/// The pages of the table.
+/// The paged table of records.
 pub(crate) type PackedTable = PagedTable<PackedDays, { per_page::<PackedDays>() }>;
 
-/// See the module.
+/// The value days of all deposits. See the module documentation.
 #[derive(Default)]
 pub(crate) struct ValueDays {
     pub(crate) table: PackedTable,
-    /// By the place of a deposit.
+    /// Record numbers by deposit index.
     by_deposit: BTreeMap<u32, u32>,
     free: BTreeSet<u32>,
 }
 
-/// Adds a number, seven bits to a byte, the lowest first.
+/// Appends a varint: seven bits per byte, least significant first.
 fn write_varint(bytes: &mut Vec<u8>, mut number: u128) {
     while number >= 0x80 {
         let [low, ..] = number.to_le_bytes();
@@ -60,7 +62,7 @@ fn write_varint(bytes: &mut Vec<u8>, mut number: u128) {
     bytes.push(low);
 }
 
-/// Takes one off the front.
+/// Reads a varint from the front of `bytes`.
 fn read_varint(bytes: &mut &[u8]) -> Option<u128> {
     let mut number = 0_u128;
     for shift in (0_u32..128).step_by(7) {
@@ -74,7 +76,7 @@ fn read_varint(bytes: &mut &[u8]) -> Option<u128> {
     None
 }
 
-/// An amount with its sign in the lowest bit, so that small ones are short.
+/// Zigzag-encodes an amount: the sign goes in the lowest bit, so small magnitudes are short.
 fn zigzag_encode(amount: i128) -> u128 {
     ((amount << 1) ^ (amount >> 127)).cast_unsigned()
 }
@@ -83,7 +85,8 @@ fn zigzag_decode(number: u128) -> i128 {
     (number >> 1).cast_signed() ^ (number & 1).cast_signed().wrapping_neg()
 }
 
-/// Each day by its distance from the one before, with two bits that say which of its amounts follow.
+/// Encodes each day as the delta from the previous day, with two bits that indicate which of its amounts
+/// follow.
 fn pack(days: &[ValueDay]) -> Vec<u8> {
     let (mut bytes, mut previous) = (Vec::with_capacity(DAYS_BYTES_MAX), 0_i32);
     for day in days {
@@ -138,7 +141,8 @@ impl PackedDays {
 }
 
 impl ValueDays {
-    /// The table of a checkpoint, with what follows from it; nothing where a record makes no sense.
+    /// Restores from a checkpoint's table and rebuilds the derived indexes. Returns `None` if a record is
+    /// invalid.
     pub(crate) fn restore(table: PackedTable) -> Option<Self> {
         let mut restored = Self { table, ..Self::default() };
         for (record, number) in restored.table.iter().zip(0_u32..) {
@@ -165,7 +169,7 @@ impl ValueDays {
         self.by_deposit.is_empty()
     }
 
-    /// Whether every place is that of one of so many deposits.
+    /// Returns whether every deposit index is less than `deposits`.
     pub(crate) fn indexes_in_bounds(&self, deposits: usize) -> bool {
         self.by_deposit.last_key_value().is_none_or(|(index, _)| to_usize(*index) < deposits)
     }
@@ -174,13 +178,13 @@ impl ValueDays {
         self.by_deposit.get(&index).map(|number| self.table.get(to_usize(*number)))
     }
 
-    /// What of a deposit's balance earns nothing; `None` where its days are not followed.
+    /// Returns the part of a deposit's balance that earns no interest, or `None` if its days are not tracked.
     pub(crate) fn idle(&self, index: u32, balance: i128) -> Option<i128> {
         let PackedDays { opening, idle, .. } = self.record(index)?;
         Some(idle.saturating_sub(interest_drawn(*idle, balance.saturating_sub(*opening))))
     }
 
-    /// Whether a day is over for a deposit when another one begins.
+    /// Returns whether the deposit's current day is earlier than `today`.
     pub(crate) fn is_over(&self, index: u32, today: Day) -> bool {
         self.record(index).is_some_and(|record| record.on < today.number())
     }
@@ -189,12 +193,12 @@ impl ValueDays {
         self.record(index)?.read()
     }
 
-    /// The first day that is remembered of a deposit.
+    /// Returns the first retained day of a deposit.
     pub(crate) fn first_day(&self, index: u32) -> Option<Day> {
         self.get(index)?.days.first().map(|day| day.on)
     }
 
-    /// Keeps what is known of a deposit.
+    /// Stores a deposit's state.
     pub(crate) fn insert(&mut self, index: u32, paid: &PaidInterest) {
         let record = PackedDays::owner(index, paid);
         if let Some(number) = self.by_deposit.get(&index).copied().or_else(|| self.free.pop_first()) {
@@ -246,7 +250,7 @@ mod tests {
         let mut paid = PaidInterest::new(day(20_000), 1_000_000, 0);
         let mut all = ValueDays::default();
         for number in 20_001..22_000 {
-            // What was posted the day before is withdrawn.
+            // Withdraws the interest that was posted the day before.
             paid.begin(day(number), 1_000_000);
             paid.post(day(number), 1_000_001, 1);
             all.insert(7, &paid);

@@ -1,45 +1,46 @@
-//! A deposit as people ask for it.
+//! The client's view of a deposit.
 
 use super::sweep::Sweep;
 use crate::quantity::{AccountId, LedgerCode, TransferId};
 use fen_deposits::DepositTerms;
 use fen_terms::Day;
 
-/// A deposit of today.
+/// A deposit's current state.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DepositView {
-    /// Whose.
+    /// The deposit's account.
     pub account_id: AccountId,
-    /// By which product.
+    /// The deposit product.
     pub product_id: u128,
-    /// In which version of it, counted from 1.
+    /// The product version, starting at 1.
     pub product_version: u32,
-    /// Its first day.
+    /// The opening date.
     pub opened_on: Day,
-    /// The end of its term, if it has one.
+    /// The maturity date, if it has a fixed term.
     pub matures_on: Option<Day>,
-    /// The day that it was closed on, if it is.
+    /// The closing date, if it is closed.
     pub closed_on: Option<Day>,
-    /// Whether it begins anew when it matures.
+    /// Whether it rolls over at maturity.
     pub renews: bool,
-    /// What earns today, in minor units; below zero is an overdraft.
+    /// Today's interest-bearing balance in minor units. Negative for an overdraft.
     pub earning: i128,
-    /// Interest that was posted since it was opened, before tax.
+    /// Interest posted since opening, before tax.
     pub interest: i128,
-    /// Tax that was kept back of it.
+    /// Tax withheld from that interest.
     pub tax: i128,
-    /// Interest of the open period up to today, before tax: not posted yet, and rounded as if it were.
+    /// Interest accrued in the current period up to today, before tax. Not posted yet, but rounded as if it
+    /// were.
     pub accrued: i128,
-    /// Since when it pays nothing before its customer has shown up.
+    /// The date since which it is dormant: it makes no payments until the customer gets in touch.
     pub dormant_since: Option<Day>,
-    /// What goes to another deposit at the end of a day, and comes back.
+    /// The end-of-day sweep to and from another deposit.
     pub sweep: Option<Sweep>,
-    /// By what its interest is reckoned: for savings the newest version of their product.
+    /// The terms used to calculate interest. For savings, those of the product's latest version.
     pub terms: DepositTerms,
-    /// In which currency.
+    /// The currency.
     pub ledger: LedgerCode,
-    /// Transfers that count from another day than the one on which they were booked.
+    /// Transfers whose value date differs from their booking date.
     pub value_dates: Vec<(TransferId, Day)>,
-    /// When interest is posted next.
+    /// The date of the next interest posting.
     pub next_posting_on: Option<Day>,
 }

@@ -1,4 +1,5 @@
-//! Names who asks for commands, in front of what they make; see [`callers`](crate::callers).
+//! Records the caller of each command in the journal, ahead of the command's records. See
+//! [`callers`](crate::callers).
 
 use crate::behaviour::Behaviour;
 use crate::book::Book;
@@ -6,11 +7,12 @@ use crate::callers::{Callers, RecordedCallers, NAME_MAX, CALLER_RECORD_INTERVAL,
 use crate::non_money::CALLER_CODE;
 use crate::quantity::{RecordNumber, Timestamp};
 
-/// The behaviour from which on callers are told.
+/// The first behaviour version that records callers.
 const SINCE: Behaviour = Behaviour::SECOND;
 
 impl Book {
-    /// Who asks for the commands from here on. Longer names than [`NAME_MAX`] bytes are cut off where the log takes them in.
+    /// Sets the caller of subsequent commands. Names longer than [`NAME_MAX`] bytes are truncated when they
+    /// are appended to the log.
     pub fn asked_by(&mut self, name: &str) {
         assert!(name.len() <= NAME_MAX, "the log takes in names that fit");
         if self.callers.current != name {
@@ -18,17 +20,17 @@ impl Book {
         }
     }
 
-    /// Who asks for the commands that come next.
+    /// Returns the caller of subsequent commands.
     pub fn asks(&self) -> &str {
         &self.callers.current
     }
 
-    /// What history has of callers.
+    /// Returns the state of caller records in the history.
     pub fn callers_told(&self) -> &RecordedCallers {
         &self.callers.recorded
     }
 
-    /// From here on callers are told, if these rules say so and those before did not.
+    /// Starts recording callers if this behaviour version does so and the previous one did not.
     pub(crate) fn start_recording_callers(&mut self, version: Behaviour) {
         if version >= SINCE && self.callers.recorded.since.is_none() {
             let next = self.tail.next_number();
@@ -36,14 +38,16 @@ impl Book {
         }
     }
 
-    /// Names the caller in front of what a command makes, where history does not say so nearby.
+    /// Writes a caller record ahead of a command's records, unless a recent one already names the same
+    /// caller.
     #[inline]
     pub(crate) fn record_caller(&mut self) {
         let Callers { current: current_caller, recorded: told } = &self.callers;
         let Some(since) = told.since else { return };
         if *current_caller == told.name {
             let distance = self.tail.next_number().get().saturating_sub(told.told_at.get());
-            // Where nobody was ever named, there is nothing to look for. Earlier rules never told it anew that nobody is.
+            // If no caller was ever named, there is nothing to search for. Earlier behaviour versions never
+            // repeated the record for an anonymous caller.
             let is_anonymous = current_caller.is_empty() && (told.told_at == since || self.behaviour() < Behaviour::FIFTH);
             if distance < CALLER_RECORD_INTERVAL || is_anonymous {
                 return;
@@ -54,12 +58,14 @@ impl Book {
         (self.callers.recorded.name, self.callers.recorded.told_at) = (name, self.tail.next_number());
     }
 
-    /// Who asked for a record of the tail, by the last non-money record before it; `None` where the tail has none.
+    /// Returns the caller of a record in the tail, from the last non-money record before it. Returns `None`
+    /// if the tail has none.
     pub fn tail_caller_before(&self, number: RecordNumber) -> Option<String> {
         self.tail_caller_named(number, Timestamp::MAX)
     }
 
-    /// The same, of callers who were named before a stamp; see [`caller_before`].
+    /// Returns the caller of a record in the tail, considering only callers recorded before `timestamp`. See
+    /// [`caller_before`].
     pub fn tail_caller_named(&self, number: RecordNumber, timestamp: Timestamp) -> Option<String> {
         let tail = self.tail.chunks().rev().flat_map(|chunk| {
             let below =

@@ -1,4 +1,5 @@
-//! What history is told beside transfers: [non-money records](crate::non_money) of what was applied, and of who asked for it.
+//! Writes history other than transfers: [non-money records](crate::non_money) of applied commands and their
+//! callers.
 
 mod callers;
 
@@ -30,7 +31,7 @@ impl Book {
         }
     }
 
-    /// Tells that an account has a limit from now on.
+    /// Records an account's new limit.
     pub(crate) fn record_limit(&mut self, account_id: AccountId, limit: Amount, timestamp: Timestamp) {
         let ledger = self.accounts.slot_of(account_id).map(|slot| self.accounts.get(slot).ledger);
         self.write_non_money(&NonMoneyRecord {
@@ -44,7 +45,7 @@ impl Book {
         });
     }
 
-    /// Tells that a product is in force.
+    /// Records that a product is in force.
     pub(crate) fn record_product(&mut self, product: &Product, timestamp: Timestamp) {
         self.write_non_money(&NonMoneyRecord {
             code: Code::new(PRODUCT_CODE),
@@ -57,7 +58,7 @@ impl Book {
         });
     }
 
-    /// Tells of a loan event that is entered.
+    /// Records an accepted loan event.
     pub(crate) fn record_loan_event(&mut self, order: &LoanOrder, product_id: ProductId, timestamp: Timestamp) {
         let ledger = self.loans.product(product_id).map(|product| product.ledger);
         self.write_non_money(&NonMoneyRecord {
@@ -71,7 +72,7 @@ impl Book {
         });
     }
 
-    /// Tells that a deposit product is in force.
+    /// Records that a deposit product is in force.
     pub(crate) fn record_deposit_product(&mut self, product: &DepositProduct, timestamp: Timestamp) {
         self.write_non_money(&NonMoneyRecord {
             code: Code::new(DEPOSIT_PRODUCT_CODE),
@@ -84,7 +85,7 @@ impl Book {
         });
     }
 
-    /// Tells what was agreed on an account.
+    /// Records an agreement on an account.
     pub(crate) fn record_agreement(&mut self, order: &AgreementOrder, timestamp: Timestamp) {
         if let AgreementAction::Receivable(receivable) = &order.act {
             return self.record_receivable(order, receivable.receivable_id, timestamp);
@@ -118,7 +119,7 @@ impl Book {
         });
     }
 
-    /// Tells what happened to a claim, with its debtor and under its own id.
+    /// Records an event on a receivable, under the receivable's id and with its debtor.
     fn record_receivable(&mut self, order: &AgreementOrder, id: u128, timestamp: Timestamp) {
         let found = self.receivables.find(id).map(|at| self.receivables.claim(at));
         let (account_id, ledger) = found.map(|claim| (claim.debtor, claim.ledger)).unwrap_or_default();
@@ -134,7 +135,8 @@ impl Book {
         });
     }
 
-    /// Tells who may do what from here on; for a keeper of a log who judges by it. At most [`BODY_MAX`] bytes.
+    /// Records the permissions that apply from now on, for a log owner that uses them for authorisation. At
+    /// most [`BODY_MAX`] bytes.
     pub fn tell_grants(&mut self, grants: &str) {
         self.record_text(GRANTS_CODE, grants);
     }
@@ -151,7 +153,7 @@ impl Book {
         });
     }
 
-    /// Tells that the registry of payment files took an order.
+    /// Records a command that the payment file registry accepted.
     pub(crate) fn record_file_command(&mut self, order: &BatchOrder, timestamp: Timestamp) {
         self.write_non_money(&NonMoneyRecord {
             code: Code::new(FILE_CODE),
@@ -164,7 +166,7 @@ impl Book {
         });
     }
 
-    /// A business date begins and is told; one that has begun begins no more.
+    /// Starts and records a business date. Does nothing if the date has already started.
     pub(crate) fn begin_day(&mut self, day: Day, last_before: Timestamp) {
         if self.loans.days.today().is_some_and(|today| day <= today) {
             return;
@@ -184,7 +186,7 @@ impl Book {
     }
 }
 
-/// Whether a loan event is told by its transfers: it pays out, or takes a repayment.
+/// Returns whether a loan event is represented in history by its transfers: a disbursement or a repayment.
 pub(crate) fn is_recorded_as_transfers(operation: &LoanAction) -> bool {
     match operation {
         LoanAction::Disburse(_) | LoanAction::Repay { .. } | LoanAction::Prepay { .. } => true,

@@ -1,4 +1,4 @@
-//! Interest by the day, exactly: what principal is multiplied by for a stretch of days within a period.
+//! Exact daily interest: the factor by which principal is multiplied for a range of days within a period.
 
 use super::contract::Contract;
 use super::money::Money;
@@ -7,17 +7,17 @@ use num_bigint::BigInt;
 use num_rational::BigRational;
 use num_traits::{ToPrimitive, Zero};
 
-/// What a unit of principal bears over days within a period.
+/// Returns the interest per unit of principal for days within a period.
 pub(crate) fn factor(contract: &Contract, rate: Rate, span: &Span, from: Day, to: Day) -> BigRational {
     accruing(contract, rate).factor(span, from, to).to_rational()
 }
 
-/// An exact figure of interest, never rounded on its way: in machine integers as far as they hold it.
+/// An exact interest amount with no intermediate rounding. Uses machine integers as long as the value fits.
 #[derive(Clone, Debug)]
 pub(crate) struct Exact {
     numerator: u128,
     denominator: u128,
-    /// What comes on top of the fraction.
+    /// The overflow part, which is added to the fraction.
     overflow: Option<BigRational>,
 }
 
@@ -40,7 +40,7 @@ impl From<Money> for Exact {
 }
 
 impl Exact {
-    /// Adds another figure.
+    /// Adds another exact amount.
     pub(crate) fn include(&mut self, other: Self) {
         self.add_fraction(other.numerator, other.denominator);
         if let Some(overflow) = other.overflow {
@@ -48,7 +48,7 @@ impl Exact {
         }
     }
 
-    /// Adds what a positive sum bears.
+    /// Adds the interest on a positive amount.
     pub(crate) fn add(&mut self, sum: Money, factor: Factor) {
         match sum.to_amount().get().checked_mul(factor.numerator()) {
             Some(numerator) => self.add_fraction(numerator, factor.denominator()),
@@ -75,13 +75,13 @@ impl Exact {
         self.overflow = Some(self.overflow.take().unwrap_or_else(BigRational::zero) + value);
     }
 
-    /// The same as a big rational.
+    /// Converts to a big rational.
     pub(crate) fn to_rational(&self) -> BigRational {
         let fraction = BigRational::new(self.numerator.into(), self.denominator.into());
         self.overflow.iter().fold(fraction, |sum, overflow| sum + overflow)
     }
 
-    /// As money, by the product's rule.
+    /// Rounds to money using the product's rounding rule.
     pub(crate) fn round(&self, contract: &Contract) -> Money {
         let rounding = &contract.terms.rounding;
         let small = (self.overflow.is_none())
@@ -92,12 +92,12 @@ impl Exact {
     }
 }
 
-/// How a loan accrues at a rate.
+/// Returns a loan's accrual parameters at the given rate.
 pub(crate) fn accruing(contract: &Contract, rate: Rate) -> Accruing {
     Accruing { rate, day_count: contract.terms.day_count, accrual: contract.terms.accrual }
 }
 
-/// What overdue principal bears per unit: always by the day.
+/// Returns the interest per unit of overdue principal, which always accrues daily.
 pub(crate) fn late_factor(contract: &Contract, rate: &Rate, from: Day, to: Day) -> BigRational {
     if to <= from {
         return BigRational::zero();
@@ -118,16 +118,16 @@ pub(crate) fn late_factor(contract: &Contract, rate: &Rate, from: Day, to: Day) 
     }
 }
 
-/// An exact, non-negative figure of interest as money, by the product's rule. The one place where the life of a loan
-/// rounds.
+/// Rounds an exact, non-negative interest amount to money using the product's rule. This is the only rounding
+/// in a loan's lifecycle.
 pub(crate) fn round(contract: &Contract, exact: &BigRational) -> Money {
     let rounding = &contract.terms.rounding;
     let money = rounding.mode.round(exact, rounding.to).expect("interest on bounded principal is bounded");
     Money::new(i128::try_from(money.get()).expect("interest on bounded principal is bounded"))
 }
 
-/// What is provided for principal owed at a rate of at most a hundred per cent, rounded up to the minor unit: provisions
-/// err on the safe side.
+/// Returns the provision for outstanding principal at a rate of at most 100%. Rounds up to the minor unit,
+/// because provisions must be conservative.
 pub(crate) fn provision(principal: Money, rate: Percent) -> Money {
     if rate.is_zero() || !principal.is_positive() {
         return Money::ZERO;
@@ -142,17 +142,17 @@ pub(crate) fn provision(principal: Money, rate: Percent) -> Money {
     Money::new(share.ceil().to_integer().to_i128().expect("a share of money is no more than the money"))
 }
 
-/// An exact, non-negative figure as money, rounded down: a share of what is shared.
+/// Rounds an exact, non-negative share of an amount down to money.
 pub(crate) fn round_down(exact: &BigRational) -> Money {
     Money::new(exact.floor().to_integer().to_i128().expect("a share of money is no more than the money"))
 }
 
-/// Money as an exact figure.
+/// Converts money to an exact rational.
 pub(crate) fn exact(money: Money) -> BigRational {
     BigRational::from_integer(BigInt::from(money.get()))
 }
 
-/// `numerator / denominator`, exactly.
+/// Returns `numerator / denominator` as an exact rational.
 pub(crate) fn ratio(numerator: u64, denominator: u64) -> BigRational {
     BigRational::new(BigInt::from(numerator), BigInt::from(denominator))
 }
@@ -176,7 +176,7 @@ mod tests {
         assert_eq!(provision(Money::new(1_001), rate(25, 1)), Money::new(251));
         let nearly_all = rate(99_999_999_999_999_999, 1_000_000_000_000_000);
         assert_eq!(provision(Money::new(100_000), nearly_all), Money::new(100_000));
-        // The product has more than 128 bits.
+        // The multiplication overflows 128 bits.
         let (large, missing) = (10_i128.pow(22), 10_i128.pow(5));
         assert_eq!(provision(Money::new(large), nearly_all), Money::new(large - missing));
     }

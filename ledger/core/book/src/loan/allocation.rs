@@ -1,44 +1,45 @@
-//! Where a repayment goes: the order in which what is owed is paid.
+//! Repayment allocation: the order in which outstanding amounts are paid.
 //!
-//! An order lists each of (past due, due, in advance) x (penalty, fee, interest, principal) exactly once.
-//! - **Horizontal**: the three ages are taken in the order in which they first appear; within an age one instalment
-//!   is cleared after the other, each by the age's components in the order listed.
-//! - **Vertical**: the twelve entries are taken one after the other; each is cleared over all instalments of its age
-//!   before the next entry is looked at.
+//! An allocation order lists each of (past due, due, in advance) x (penalty, fee, interest, principal)
+//! exactly once.
+//! - **Horizontal**: the three ages are processed in order of first appearance. Within an age, instalments
+//!   are cleared one at a time, each in the listed order of that age's components.
+//! - **Vertical**: the twelve entries are processed in order. Each is cleared across all instalments of its
+//!   age before the next entry.
 
 use super::money::Component;
 use fen_terms::named;
 
-/// How old a row of the schedule is on the day of a repayment.
+/// The age of a schedule row on the repayment date.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Age {
-    /// Its due day has passed.
+    /// Its due date has passed.
     PastDue,
-    /// It is due that day.
+    /// It is due on that date.
     Due,
     /// It falls due later.
     InAdvance,
 }
 
 impl Age {
-    /// All of them, oldest debt first.
+    /// All ages, oldest debt first.
     pub const ALL: [Self; 3] = [Self::PastDue, Self::Due, Self::InAdvance];
 }
 
 /// One entry of an allocation order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Target {
-    /// Which rows.
+    /// The age of the rows to pay.
     pub age: Age,
-    /// Which part of them.
+    /// The component to pay.
     pub component: Component,
 }
 
-/// How many entries an order has.
+/// Number of entries in an allocation order.
 pub const TARGETS: usize = 12;
 
 impl Target {
-    /// The name in a product: `past_due.penalty`.
+    /// Returns the name used in products, such as `past_due.penalty`.
     pub const fn name(self) -> &'static str {
         match (self.age, self.component) {
             (Age::PastDue, Component::Penalty) => "past_due.penalty",
@@ -56,12 +57,12 @@ impl Target {
         }
     }
 
-    /// The entry of a name, or `None` where there is none.
+    /// Parses an entry name. Returns `None` if it is unknown.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::all().find(|target| target.name() == name)
     }
 
-    /// Every entry, in the default order.
+    /// Returns all entries in the default order.
     pub fn all() -> impl Iterator<Item = Self> {
         Age::ALL
             .into_iter()
@@ -69,12 +70,12 @@ impl Target {
     }
 }
 
-/// Within an age, unless the product says otherwise: what hurts the borrower most to owe is paid first.
+/// The default order within an age: the debt that is most costly for the borrower is paid first.
 const DEFAULT_COMPONENTS: [Component; 4] =
     [Component::Penalty, Component::Fee, Component::Interest, Component::Principal];
 
 named! {
-    /// Which way an order is read. See the module.
+    /// How an allocation order is traversed. See the module documentation.
     Direction [2] {
         /// Instalment by instalment.
         Horizontal, "horizontal";
@@ -84,22 +85,22 @@ named! {
 }
 
 named! {
-    /// Which instalments a repayment in advance goes to.
+    /// The instalments to which an advance repayment is applied.
     InAdvance [3] {
         /// The next unpaid one first.
         NextInstalments, "next_instalments";
         /// The last unpaid one first.
         LastInstalments, "last_instalments";
-        /// All unpaid ones alike; the odd unit goes to the last.
+        /// Equally across all unpaid instalments. The remainder goes to the last.
         Spread, "spread";
     }
 }
 
-/// An allocation order, complete.
+/// A complete allocation order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Allocation {
     order: [Target; TARGETS],
-    /// How the order is read.
+    /// How the order is traversed.
     pub direction: Direction,
 }
 
@@ -114,19 +115,19 @@ impl Default for Allocation {
 }
 
 impl Allocation {
-    /// An order as listed, or `None` unless each entry is there exactly once.
+    /// Creates an allocation order. Returns `None` unless each entry is listed exactly once.
     pub fn new(listed: &[Target], direction: Direction) -> Option<Self> {
         let order: [Target; TARGETS] = listed.try_into().ok()?;
         let complete = Target::all().all(|target| order.contains(&target));
         complete.then_some(Self { order, direction })
     }
 
-    /// The entries, as listed.
+    /// Returns the entries in listed order.
     pub const fn order(&self) -> &[Target; TARGETS] {
         &self.order
     }
 
-    /// The ages in the order in which they first appear.
+    /// Returns the ages in order of first appearance.
     pub fn ages(&self) -> impl Iterator<Item = Age> {
         let mut seen = Vec::with_capacity(Age::ALL.len());
         for target in self.order {
@@ -137,7 +138,7 @@ impl Allocation {
         seen.into_iter()
     }
 
-    /// The components of one age, as listed.
+    /// Returns the components of one age in listed order.
     pub fn components(&self, age: Age) -> impl Iterator<Item = Component> {
         self.order.into_iter().filter(move |target| target.age == age).map(|target| target.component)
     }

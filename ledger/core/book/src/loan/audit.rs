@@ -1,8 +1,9 @@
-//! Whether loans and control accounts agree: every loan's posted position is what its events come to, the positions
-//! add up to the product's, and that is what the product's control accounts hold.
+//! Reconciles loans with control accounts: each loan's posted position must match its events, the positions
+//! must sum to the product's position, and that must match the product's control accounts.
 //!
-//! In two parts, since a fold costs some ten times as much as a glance. The sums are of one moment. Each loan is held
-//! against its own events by itself, so loans can be asked for some at a time, while commands go on in between.
+//! The audit has two parts, because folding a loan's events costs about ten times as much as reading its
+//! summary. The sums are checked at a single point in time. Each loan is checked against its events
+//! independently, so loans can be audited in batches while commands continue in between.
 
 use super::control::{Position, Role, control_account};
 use super::loans::Loans;
@@ -19,16 +20,16 @@ use std::num::NonZero;
 use std::panic::resume_unwind;
 use std::thread;
 
-/// So many threads add loans up at most, each of them at least as many loans.
+/// The maximum number of threads that sum loans, and the minimum number of loans per thread.
 const THREADS_MAX: usize = 8;
 const LOANS_PER_THREAD_MIN: usize = 20_000;
 
-/// What the loans of a product come to.
+/// Totals over a product's loans.
 #[derive(Default)]
 struct ProductSums {
     posted: Position,
     exposure: Money,
-    /// How many borrowers have a list of open loans, and what these come to.
+    /// The number of borrowers with a list of open loans, and the total of those loans.
     borrowers: u32,
     listed: Money,
     earning: Accruals,
@@ -45,14 +46,15 @@ impl ProductSums {
 }
 
 impl Loans {
-    /// What does not agree, in words; nothing where all is well.
+    /// Returns a message for each discrepancy. Empty if everything reconciles.
     pub fn audit(&self, accounts: &Accounts) -> Vec<String> {
         let mut errors = self.audit_sums(accounts);
         errors.extend(self.audit_lives(accounts, 0, u32::MAX));
         errors
     }
 
-    /// Which sums do not agree, in words; nothing where all is well. Commands wait meanwhile, so all processors help.
+    /// Returns a message for each total that does not reconcile. Commands are blocked while this runs, so it
+    /// uses all CPUs.
     pub fn audit_sums(&self, accounts: &Accounts) -> Vec<String> {
         let mut errors = Vec::new();
         let mut sums = self.sums(accounts);
@@ -82,7 +84,7 @@ impl Loans {
         errors
     }
 
-    /// What the loans of each product come to.
+    /// Returns the loan totals for each product.
     fn sums(&self, accounts: &Accounts) -> BTreeMap<ProductId, ProductSums> {
         let loans = self.register.len();
         let threads = thread::available_parallelism().map_or(1, NonZero::get).min(THREADS_MAX);
@@ -120,7 +122,7 @@ impl Loans {
             if !record.has_moved_away() {
                 sum.earning.replace(&Unbilled::default(), &unbilled);
             }
-            // Each borrower's list counts once, with its first loan.
+            // Count each borrower's list once, at its first loan.
             if record.owed().is_positive() && self.register.is_first(slot, accounts) {
                 let borrower = self.register.borrower(slot, accounts);
                 sum.borrowers = sum.borrowers.saturating_add(1);
@@ -130,23 +132,23 @@ impl Loans {
         sums
     }
 
-    /// The position of a loan as posted, and what it earns unbilled, without its events.
+    /// Returns a loan's posted position and unbilled interest without folding its events.
     pub(crate) fn posted_state(&self, slot: LoanSlot) -> (Position, Unbilled) {
         if let Some(loan) = self.register.folded.get(&slot) {
             return (loan.posted, loan.unbilled.clone());
         }
         let Some(mut run) = self.register.run(slot) else { return Default::default() };
         let posted = run.position();
-        // In the middle of day-end a loan may be ahead of the business date.
+        // During day-end, a loan may be ahead of the business date.
         run.advance_to(self.today().max(self.register.record(slot).as_of()));
         (posted, run.unbilled())
     }
 
-    /// Which of up to `count` loans from the one at `first` on, in the order in which they were made, are not what their
-    /// events come to. Folds each of them anew.
+    /// Refolds up to `count` loans, starting at `first` in creation order, and reports those that do not
+    /// match their events.
     pub fn audit_lives(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<String> {
         let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
-        // What became of those that left, another shard's audit tells.
+        // Loans that moved to another shard are audited there.
         let slots = slots.filter(|slot| !self.register.record(*slot).has_moved_away());
         slots.filter_map(|slot| self.audit_loan(slot, accounts)).collect()
     }
@@ -161,7 +163,7 @@ impl Loans {
             unbilled = run.unbilled();
             run.compact
         });
-        // Newer rules have it wake on the next day: see `share_anew`.
+        // Newer behaviour versions wake the loan on the next day. See `share_anew`.
         let is_repost_pending =
             compact.is_none() && loan.behaviour < Behaviour::FIFTH && self.behaviour >= Behaviour::FIFTH;
         let is_consistent = outlook.as_ref().is_ok_and(|outlook| {
@@ -178,7 +180,8 @@ impl Loans {
     }
 }
 
-/// Whether two ways of saying what a loan earns unbilled come to the same on each of two days: their lines may differ.
+/// Returns whether two representations of a loan's unbilled interest give the same amount on two sample days.
+/// Their lines may differ.
 fn same_accrual(one: &Unbilled, other: &Unbilled, as_of: Day) -> bool {
     let mut difference = Accruals::default();
     difference.replace(one, other);
@@ -186,7 +189,7 @@ fn same_accrual(one: &Unbilled, other: &Unbilled, as_of: Day) -> bool {
     difference.is_idle() || [1, 11].into_iter().all(is_zero_after)
 }
 
-/// Debits less credits of a control account, whose turnover knows no bound of a single loan's.
+/// Returns debits minus credits of a control account, whose turnover may exceed the bounds of a single loan.
 fn balance(accounts: &Accounts, product: u128, role: Role) -> Option<Money> {
     let account = accounts.get(accounts.slot_of(control_account(product, role))?);
     let debits = i128::try_from(account.debits_posted.get()).ok()?;

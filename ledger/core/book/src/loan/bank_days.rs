@@ -1,13 +1,14 @@
-//! The bank's days, and the stamps at which they began: what a balance of any past business date is read by.
+//! The bank's business dates and the timestamps at which they started. Used to read balances as of any past
+//! business date.
 //!
-//! A business date ends when day-end rolls over it, not at midnight of the machine's clock. The table is replicated
-//! state: every replica has the same, and it is in every checkpoint. A day that was rolled over with others, and on
-//! which nothing was posted, has no line of its own: it ends where the one before it did.
+//! A business date ends when day-end closes it, not at midnight on the system clock. The table is replicated
+//! state: it is identical on every replica and included in every checkpoint. A day that was closed together
+//! with others and has no postings gets no entry, and ends at the same timestamp as the previous day.
 //!
-//! **Invariants.** Days rise strictly, stamps never fall. A line is never changed, so a question about a closed day
-//! has one answer for ever.
+//! **Invariants.** Days strictly increase and timestamps never decrease. Entries are immutable, so a query
+//! about a closed day always returns the same result.
 //!
-//! Limits: 12 bytes a day in the checkpoint. Tested here, and by statements in the ledger's tests.
+//! Limits: 12 bytes per day in the checkpoint. Tested here and by the ledger's statement tests.
 
 use crate::quantity::{BusinessDate, NANOSECONDS_PER_SECOND, Timestamp};
 use crate::transfer::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE, Transfer};
@@ -15,26 +16,27 @@ use fen_terms::Day;
 
 const NANOSECONDS_PER_DAY: u64 = NANOSECONDS_PER_SECOND.saturating_mul(86_400);
 
-/// See the module's words.
+/// The table of business dates. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct BankDays {
-    /// Each day with the last stamp before it.
+    /// Each day with the last timestamp before it.
     starts: Vec<(Day, Timestamp)>,
 }
 
-/// The calendar's day of a stamp, by UTC.
+/// Returns the UTC calendar date of a timestamp.
 fn calendar_day(timestamp: Timestamp) -> Day {
     let number = timestamp.get().checked_div(NANOSECONDS_PER_DAY).unwrap_or(0);
     i32::try_from(number).ok().and_then(Day::from_number).unwrap_or(Day::MAX)
 }
 
-/// The last stamp of a calendar's day, by UTC.
+/// Returns the last timestamp of a UTC calendar date.
 fn end_of_calendar_day(day: Day) -> Timestamp {
     let days = u64::try_from(i64::from(day.number()).saturating_add(1)).unwrap_or(0);
     Timestamp::new(days.saturating_mul(NANOSECONDS_PER_DAY).saturating_sub(1))
 }
 
-/// The value date that a transfer bears itself: those of loans and late entries do, a plain one counts from the day it was booked on.
+/// Returns a transfer's explicit value date. Loan transfers and backdated entries have one. A plain transfer
+/// takes effect on its booking date.
 pub fn explicit_value_date(record: &Transfer) -> Option<Day> {
     use super::codes::{DAY_END_CODE, EVENT_CODE};
     let is_loan_transfer = (EVENT_CODE..=DAY_END_CODE).contains(&record.code.get());
@@ -44,7 +46,8 @@ pub fn explicit_value_date(record: &Transfer) -> Option<Day> {
 }
 
 impl BankDays {
-    /// A day begins: what bears a later stamp than this belongs to it. A day that has begun begins no more.
+    /// Starts a day. Timestamps after `last_before` belong to it. Does nothing if the day has already
+    /// started.
     pub(crate) fn begin(&mut self, day: Day, last_before: Timestamp) {
         if let Some((newest, timestamp)) = self.starts.last() {
             if day <= *newest {
@@ -55,15 +58,16 @@ impl BankDays {
         self.starts.push((day, last_before));
     }
 
-    /// The last stamp before a day that a loan event or a first day-end begins, of which `before` was the last. The bank's first day,
-    /// where it is the calendar's own, has begun at midnight: what was booked since then stays on it.
+    /// Returns the last timestamp before a day that is started by a loan event or the first day-end, given
+    /// the latest timestamp `before`. If the bank's first day is the current calendar date, it starts at
+    /// midnight, so entries booked since then stay on it.
     pub(crate) fn start_boundary(&self, day: Day, before: Timestamp) -> Timestamp {
         let is_first_today = self.starts.is_empty() && calendar_day(before) == day;
         let yesterday = day.plus_days(-1).filter(|_| is_first_today);
         yesterday.map_or(before, |yesterday| end_of_calendar_day(yesterday).min(before))
     }
 
-    /// The table of a checkpoint; `None` where its lines are not in order.
+    /// Restores the table from a checkpoint. Returns `None` if the entries are out of order.
     pub(crate) fn restore(starts: Vec<(Day, Timestamp)>) -> Option<Self> {
         let in_order = |pair: &[(Day, Timestamp)]| match pair {
             [(day, timestamp), (next_day, next_timestamp)] => day < next_day && timestamp <= next_timestamp,
@@ -72,19 +76,20 @@ impl BankDays {
         starts.windows(2).all(in_order).then_some(Self { starts })
     }
 
-    /// The lines, oldest first: each day with the last stamp before it.
+    /// Returns the entries, oldest first: each day with the last timestamp before it.
     pub fn lines(&self) -> &[(Day, Timestamp)] {
         &self.starts
     }
 
-    /// The bank's day; none before the first.
+    /// Returns the current business date, or `None` before the first one.
     pub fn today(&self) -> Option<Day> {
         self.starts.last().map(|(day, _)| *day)
     }
 
-    /// The last stamp of a day: what is booked up to it is in the day's closing balance. `None` for today and days
-    /// to come. Days before the bank's first are those of the calendar, but that the last of them ends where the first
-    /// begins; so are all days of a bank that never rolled one: of these the last is the one that holds `now`.
+    /// Returns the last timestamp included in a day's closing balance, or `None` for the current day and
+    /// future days. Days before the bank's first are calendar days, except that the last of them ends where
+    /// the first business date starts. If the bank has never closed a day, all days are calendar days, and
+    /// the current one contains `now`.
     pub fn close_of(&self, day: Day, now: Timestamp) -> Option<Timestamp> {
         let next = self.starts.partition_point(|(start_day, _)| *start_day <= day);
         match self.starts.get(next) {
@@ -98,7 +103,7 @@ impl BankDays {
         }
     }
 
-    /// The business date on which a stamp was booked.
+    /// Returns the business date on which a timestamp was booked.
     pub fn day_of(&self, timestamp: Timestamp) -> BusinessDate {
         let started_count = self.starts.partition_point(|(_, before)| *before < timestamp);
         let found = started_count.checked_sub(1).and_then(|last| self.starts.get(last)).map(|(day, _)| *day);
@@ -109,7 +114,7 @@ impl BankDays {
         BusinessDate::new(day.number())
     }
 
-    /// The day from which a transfer counts: the one it bears, or that on which it was booked.
+    /// Returns a transfer's value date: its explicit one, or otherwise its booking date.
     pub fn value_day_of(&self, record: &Transfer) -> BusinessDate {
         match explicit_value_date(record) {
             Some(day) => BusinessDate::new(day.number()),

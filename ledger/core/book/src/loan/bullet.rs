@@ -1,26 +1,28 @@
-//! Bullet loans: one instalment that bears the interest of all periods.
+//! Bullet loans: a single instalment that carries the interest of all periods.
 //!
-//! As long as a bullet runs as it was paid out, its interest is a fixed sum that is earned evenly. Once the days differ from each other (by a
-//! further draw, another rate or due day, or principal that interest follows) each day bears interest on what is owed on it, at its rate, as in any other loan.
+//! While a bullet loan runs as disbursed, its interest is a fixed amount that accrues evenly. Once its days
+//! differ (after a further draw, a change of rate or due date, or when interest follows the principal
+//! balance), each day accrues interest on that day's balance at that day's rate, as for any other loan.
 //!
-//! **Limits.** Flat interest stays fixed. So does that of a bullet whose first periods are free of interest, and of loans of earlier rules.
+//! **Limits.** Interest stays fixed for flat-rate loans, for bullet loans with initial interest-free periods,
+//! and for loans under earlier behaviour versions.
 
 use super::contract::{Contract, InterestOn};
 use super::lifecycle::LoanLifecycle;
 use crate::behaviour::Behaviour;
 use fen_terms::{Amortisation, Grace, InterestMethod, Period, Share, Span};
 
-/// How a bullet's interest is reckoned.
+/// How a bullet loan's interest is calculated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum BulletInterest {
-    /// A sum that is earned evenly.
+    /// A fixed amount that accrues evenly.
     Fixed,
-    /// On what is owed from day to day. It never becomes fixed again.
+    /// Daily on the outstanding balance. Never reverts to fixed.
     Daily,
 }
 
 impl BulletInterest {
-    /// As a loan begins.
+    /// Returns the initial method for a loan.
     pub(super) fn initial(contract: &Contract) -> Self {
         let follows_balance = contract.interest_on == InterestOn::Balance && supports_daily_accrual(contract);
         if follows_balance { Self::Daily } else { Self::Fixed }
@@ -38,25 +40,26 @@ fn supports_daily_accrual(contract: &Contract) -> bool {
 }
 
 impl LoanLifecycle<'_> {
-    /// Whether an instalment's interest is fixed at the outset, and earned evenly.
+    /// Returns whether an instalment's interest is fixed at the outset and accrues evenly.
     pub(super) fn is_interest_fixed(&self) -> bool {
         self.terms.interest == InterestMethod::Flat
             || (self.terms.amortisation == Amortisation::Bullet && self.bullet == BulletInterest::Fixed)
     }
 
-    /// From now on the days of a bullet differ from each other; other loans stay as they are.
+    /// Switches a bullet loan to daily accrual. Has no effect on other loans.
     pub(super) fn switch_bullet_to_daily(&mut self) {
         if supports_daily_accrual(self.contract) {
             self.bullet = BulletInterest::Daily;
         }
     }
 
-    /// The grace that counts instalments. That of a bullet counts periods within its only one, and is in the plan.
+    /// Returns the grace counted in instalments. A bullet loan's grace counts periods within its single
+    /// instalment and is already part of the plan.
     pub(super) fn grace_of_instalments(&self) -> Grace {
         if is_bullet_since_v5(self.contract) { Grace::default() } else { self.terms.grace }
     }
 
-    /// One period for each of so many instalments: the last one of a bullet runs to the end of all.
+    /// Returns one span per instalment. A bullet loan's last span covers all remaining periods.
     pub(super) fn spans_of_instalments(&self, mut spans: Vec<Span>, instalments: usize) -> Vec<Span> {
         if supports_daily_accrual(self.contract) && instalments < spans.len() {
             let merged = spans.drain(instalments.saturating_sub(1)..).reduce(merge_spans);
@@ -66,7 +69,7 @@ impl LoanLifecycle<'_> {
     }
 }
 
-/// Two periods that follow each other as one, which bears what both do.
+/// Merges two consecutive periods into one that accrues the interest of both.
 fn merge_spans(first: Span, second: Span) -> Span {
     let charged = first.charged.zip(second.charged).and_then(|(first, second)| {
         let every = first.every.checked_add(second.every)?;
@@ -76,7 +79,8 @@ fn merge_spans(first: Span, second: Span) -> Span {
     Span { from: first.from, due: second.due, charged, thirty_days }
 }
 
-/// In lowest terms. Denominators are days of months, so their least common multiple is small.
+/// Adds two fractions, in lowest terms. Denominators are month lengths in days, so their least common
+/// multiple is small.
 fn sum(one: Share, other: Share) -> Share {
     let to_ratio = |share: Share| num_rational::Ratio::new(share.numerator, share.denominator);
     let sum = num_traits::CheckedAdd::checked_add(&to_ratio(one), &to_ratio(other));

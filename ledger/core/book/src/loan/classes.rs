@@ -1,32 +1,33 @@
-//! Classes and stages of loans by days past due, and what is provided for them.
+//! Loan classification and staging by days past due, and the resulting provisions.
 //!
-//! Five classes as in China's rules on risk classification of banks' financial assets; stages as in IFRS 9 (30 days
-//! past due is a significant increase in credit risk, 90 days is default, unless the product says otherwise).
+//! The five classes follow China's rules on the risk classification of banks' financial assets. Stages follow
+//! IFRS 9: 30 days past due is a significant increase in credit risk and 90 days is default, unless the
+//! product overrides them.
 
 use fen_terms::Percent;
 
-/// How sound a loan is.
+/// A loan's risk class.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Class {
     /// Nothing is overdue.
     #[default]
     Normal,
-    /// Something is.
+    /// Some amount is overdue.
     SpecialMention,
-    /// Non-performing from here on.
+    /// The first non-performing class.
     Substandard,
     /// Repayment in full is unlikely.
     Doubtful,
-    /// Little or nothing will come back.
+    /// Little or no recovery is expected.
     Loss,
 }
 
 impl Class {
-    /// All classes, the soundest first.
+    /// All classes, from best to worst.
     pub const ALL: [Self; 5] =
         [Self::Normal, Self::SpecialMention, Self::Substandard, Self::Doubtful, Self::Loss];
 
-    /// The name that people and programs read.
+    /// Returns the name used in output and APIs.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Normal => "normal",
@@ -37,7 +38,7 @@ impl Class {
         }
     }
 
-    /// Whether it counts as non-performing.
+    /// Returns whether the class is non-performing.
     pub const fn is_non_performing(self) -> bool {
         match self {
             Self::Normal | Self::SpecialMention => false,
@@ -56,17 +57,18 @@ impl Class {
     }
 }
 
-/// How a loan is classed once it was spread anew, until good payment is shown.
+/// Classification of a restructured loan until it has a record of good payment.
 ///
-/// The defaults are those of China's rules of 2023 on the risk classification of banks' financial assets (a restructured
-/// asset is watched for a year at least, and is special mention at best) and of IFRS 9 (stage 2 until then).
+/// The defaults follow China's 2023 rules on the risk classification of banks' financial assets (a
+/// restructured asset is under observation for at least a year, and is special mention at best) and IFRS 9
+/// (stage 2 until then).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Watch {
-    /// So many months without anything past due end it; none is no watch.
+    /// Number of months without arrears that end the observation period. Zero disables it.
     pub months: u16,
-    /// The soundest class that the loan may have meanwhile; none sounder than it had before either.
+    /// The best class allowed during observation. The loan also cannot improve on its previous class.
     pub class: Class,
-    /// The lowest stage.
+    /// The minimum stage.
     pub stage: u8,
 }
 
@@ -79,13 +81,13 @@ impl Default for Watch {
 /// A product's thresholds and rates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Classes {
-    /// More days past due than this make a loan special mention, substandard, doubtful, loss.
+    /// The days past due that a loan must exceed to become special mention, substandard, doubtful and loss.
     pub more_days_than: [u16; 4],
-    /// This many days past due, or more, make stage 2 and stage 3.
+    /// The days past due at which stage 2 and stage 3 start.
     pub stage_days: [u16; 2],
-    /// More days past due than this stop interest from being income until it is paid.
+    /// Beyond this many days past due, interest is recognised as income only when it is paid.
     pub non_accrual_days: u16,
-    /// What is provided for, of the principal outstanding, by class.
+    /// The provision rate on outstanding principal, by class.
     pub provision: [Percent; 5],
 }
 
@@ -101,23 +103,23 @@ impl Default for Classes {
 }
 
 impl Classes {
-    /// Whether each class begins after the one before.
+    /// Returns whether the class thresholds strictly increase.
     pub fn thresholds_rise(&self) -> bool {
         self.more_days_than.windows(2).all(|pair| pair[0] < pair[1])
     }
 
-    /// Whether stage 3 begins after stage 2.
+    /// Returns whether stage 3 starts after stage 2.
     pub fn stages_rise(&self) -> bool {
         self.stage_days[0] < self.stage_days[1]
     }
 
-    /// The class of a loan so many days past due.
+    /// Returns the class for a number of days past due.
     pub fn class(&self, days_past_due: u32) -> Class {
         let passed = self.more_days_than.iter().filter(|days| days_past_due > u32::from(**days)).count();
         Class::ALL.get(passed).copied().unwrap_or(Class::Loss)
     }
 
-    /// The stage of a loan so many days past due: 1, 2 or 3.
+    /// Returns the stage (1, 2 or 3) for a number of days past due.
     pub fn stage(&self, days_past_due: u32) -> u8 {
         match self.stage_days.iter().filter(|days| days_past_due >= u32::from(**days)).count() {
             0 => 1,
@@ -126,17 +128,17 @@ impl Classes {
         }
     }
 
-    /// Whether interest is no income until it is paid.
+    /// Returns whether interest is recognised as income only when it is paid.
     pub fn is_non_accrual(&self, days_past_due: u32) -> bool {
         days_past_due > u32::from(self.non_accrual_days)
     }
 
-    /// The rate of provision of a class.
+    /// Returns the provision rate of a class.
     pub fn provision_of(&self, class: Class) -> Percent {
         self.provision[class.index()]
     }
 
-    /// The least number of days past due, above a given one, at which anything changes.
+    /// Returns the next threshold above `days_past_due` at which the class, stage or accrual status changes.
     pub fn next_threshold(&self, days_past_due: u32) -> Option<u32> {
         let later = self.more_days_than.iter().map(|days| u32::from(*days).saturating_add(1));
         let stages = self.stage_days.iter().map(|days| u32::from(*days));

@@ -1,4 +1,5 @@
-//! Loan orders as bytes; products are in the module beside. See [`command`](super::command) for the shape.
+//! Binary encoding of loan commands. Products are encoded in a sibling module. See
+//! [`command`](super::command) for the layout.
 
 use super::allocation::{Direction, InAdvance};
 use super::classes::Class;
@@ -15,7 +16,7 @@ use fen_terms::{
     PeriodUnit, Rate, RateBasis, Rounding, RoundingMode,
 };
 
-/// The numbers of acts that open something; see [`LoanAct::number`].
+/// The numbers of the operations that open a line or loan. See [`LoanAction::number`].
 const OPEN_LINE: u16 = 1;
 const DISBURSE: u16 = 2;
 
@@ -31,7 +32,7 @@ choices! {
     rounding_mode: RoundingMode;
 }
 
-/// Choices that are stored by their place among all.
+/// Implements the codec for enums that are stored as their index in `ALL`.
 macro_rules! indexed_choices {
     ($($name:ident: $choice:ty;)*) => {
         impl Writer {
@@ -94,7 +95,8 @@ impl Writer {
         self.optional(terms.period, Self::period);
         self.optional(terms.first_due_on, Self::day);
         self.optional(terms.due_dates.as_deref(), |writer, days| {
-            // More days than a loan may have are refused as none are; so every order fits the log, and has its answer there.
+            // Too many due dates are encoded as an empty list, which is also rejected. Every command
+            // therefore fits in the log and gets its result there.
             let days = if days.len() > usize::from(PERIODS_MAX) { &[] } else { days };
             writer.list(days, |writer, day| writer.day(*day));
         });
@@ -240,11 +242,12 @@ impl Reader<'_> {
         Some(LoanOrder { id, loan_id, effective_on, act: self.operation(number)? })
     }
 
-    /// The id of an order, and of the event that it takes back; the rest is read and not kept.
+    /// Returns a command's id and the id of the event that it reverses, if any. The other fields are parsed
+    /// and discarded.
     pub(crate) fn order_ids(&mut self) -> Option<(u128, Option<u128>)> {
         let (id, _loan_id, _effective_on) = (self.u128()?, self.u128()?, self.date()?);
         let reversed_id = match self.u16()? {
-            // Most are these; in a box, they would cost twice as much.
+            // These are the most common operations, and boxing them would double the cost.
             OPEN_LINE | DISBURSE => {
                 drop(self.opening()?);
                 None

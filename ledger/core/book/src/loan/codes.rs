@@ -1,10 +1,10 @@
-//! The codes of what loans write: control accounts and transfers.
+//! Codes of the control accounts and transfers that loans create.
 
-/// The code of control accounts: this plus the role's number.
+/// Base code for control accounts. The role's number is added to it.
 pub const CONTROL_CODE: u16 = 9_000;
 
-/// The code of a loan event's transfers: this plus the act's number.
+/// Base code for a loan event's transfers. The operation's number is added to it.
 pub const EVENT_CODE: u16 = 9_100;
 
-/// The code of day-end's transfers.
+/// The code of day-end transfers.
 pub const DAY_END_CODE: u16 = 9_200;

@@ -1,7 +1,7 @@
-//! A command to the loan side, as bytes in the log: a product, loan events, or a step of day-end.
+//! Loan commands as they are encoded in the log: a product, loan events, or a day-end step.
 //!
-//! The bytes are a kind, a count, and then each order's fields in turn, little-endian, optional ones behind a byte that
-//! says whether they are there. What decodes is exactly what encodes: no spare bits, no trailing bytes.
+//! The encoding is a kind, a count, and then each event's fields in order, little-endian. An optional field
+//! is preceded by a presence byte. The encoding is canonical, with no unused bits and no trailing bytes.
 
 use super::day_end::{DayEndReply, TIMESTAMPS_PER_CHUNK};
 use super::order::LoanOrder;
@@ -12,55 +12,55 @@ use crate::codec::{Reader, Writer};
 use crate::outcome::Outcome;
 use crate::quantity::{BusinessDate, TransferId};
 
-/// The most loan orders in one command; a product or a step of day-end is one order.
+/// Maximum number of loan events in one command. A product or a day-end step counts as one.
 pub const ORDERS_MAX: usize = 1_024;
 
 const KIND_PRODUCT: u8 = 1;
 const KIND_ORDERS: u8 = 2;
 const KIND_DAY_END: u8 = 3;
 
-/// How many stamps a product takes: one for each control account.
+/// Timestamps reserved for a product: one per control account.
 const TIMESTAMPS_PER_PRODUCT: usize = 32;
 
 const _: () = assert!(super::control::ROLES <= TIMESTAMPS_PER_PRODUCT, "each control account has its stamp");
 
-/// How many stamps each loan event takes: one for each transfer that it can come to.
+/// Timestamps reserved for a loan event: one per transfer that it can produce.
 pub const TIMESTAMPS_PER_EVENT: u64 = 32;
 
 const _: () = assert!(super::control::ROLES < 32, "an event has fewer transfers than it has stamps");
 
-/// What `Command::decode` checks, and every caller that appends commands to the log.
+/// An invariant checked by `Command::decode` and by every caller that appends commands to the log.
 pub(crate) const DECODES: &str = "the log takes loan commands that decode";
 
-/// A command to the loan side.
+/// A command to the loan subsystem.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LoanCommand {
-    /// Puts a product in force.
+    /// Registers a product.
     PutProduct(Box<Product>),
     /// Loan events.
     Orders(Vec<LoanOrder>),
-    /// A chunk of the way to the end of a day.
+    /// One chunk of day-end processing.
     DayEnd {
-        /// The last day to be closed.
+        /// The last day to close.
         through: BusinessDate,
-        /// How many loans are taken at most; zero is as many as a chunk may have.
+        /// Maximum number of loans to process. Zero means the chunk limit.
         loans_max: u32,
     },
 }
 
-/// The answer to a [`LoanCommand`].
+/// The response to a [`LoanCommand`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LoanReply {
-    /// To a product.
+    /// The result of registering a product.
     Product(Outcome<ProductStatus>),
-    /// To orders, in their order.
+    /// The results of loan events, in request order.
     Orders(Vec<Outcome<LoanStatus>>),
-    /// To a step of day-end.
+    /// The result of a day-end step.
     DayEnd(DayEndReply),
 }
 
 impl LoanCommand {
-    /// The command's bytes.
+    /// Encodes the command.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         match self {
@@ -86,18 +86,19 @@ impl LoanCommand {
         writer.bytes
     }
 
-    /// What every book answers to a product that no log can carry: one with longer lists or other amounts than a product may
-    /// have. All else is answered by the book that it reaches.
+    /// Returns the status that any book would give a product that cannot be encoded in the log, because its
+    /// lists are too long or its amounts are out of range. All other commands are validated by the book that
+    /// receives them.
     pub fn refusal(&self) -> Option<ProductStatus> {
         let Self::PutProduct(product) = self else { return None };
         let fits = Self::decode(&self.encode()).is_ok_and(|command| command == *self);
         if fits { None } else { product.first_contradiction() }
     }
 
-    /// The command of some bytes.
+    /// Decodes a command.
     ///
     /// # Errors
-    /// In words, where they are none of this release.
+    /// Returns an error message if the bytes are not a command that this release supports.
     pub fn decode(body: &[u8]) -> Result<Self, String> {
         Self::read(body).ok_or_else(|| decode_error(body))
     }
@@ -118,17 +119,18 @@ impl LoanCommand {
         reader.is_at_end().then_some(command)
     }
 
-    /// Whether some bytes are a command, at a fraction of what it costs to make one of them.
+    /// Checks that the bytes are a valid command, at a fraction of the cost of decoding.
     ///
     /// # Errors
-    /// As [`LoanCommand::decode`].
+    /// Same as [`LoanCommand::decode`].
     pub fn check(body: &[u8]) -> Result<(), String> {
         let is_valid =
             Orders::of(body).map_or_else(|| Self::read(body).is_some(), |orders| orders.ids().is_some());
         if is_valid { Ok(()) } else { Err(decode_error(body)) }
     }
 
-    /// How many orders some bytes hold, and how many stamps those take; nothing where they are no command.
+    /// Returns the number of events in an encoded command and the timestamps that they need, or zeros if it
+    /// is not a command.
     pub(crate) fn counts(body: &[u8]) -> (usize, usize) {
         let mut reader = Reader::new(body);
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
@@ -141,7 +143,7 @@ impl LoanCommand {
         (count, count.saturating_mul(timestamps))
     }
 
-    /// The transfer ids that clients chose in some bytes.
+    /// Returns the client-chosen transfer ids in an encoded command.
     pub(crate) fn transfer_ids(body: &[u8]) -> Vec<TransferId> {
         Orders::of(body).and_then(Orders::ids).unwrap_or_default()
     }
@@ -151,31 +153,32 @@ fn decode_error(body: &[u8]) -> String {
     format!("{} bytes are not a loan command of this release", body.len())
 }
 
-/// The orders of a command, made one after the other as they are asked for.
+/// An iterator that lazily decodes the events of a command.
 pub(crate) struct Orders<'a> {
     reader: Reader<'a>,
     remaining: u32,
 }
 
 impl<'a> Orders<'a> {
-    /// Those of some bytes; nothing where these are another command, or none.
+    /// Creates the iterator. Returns `None` if the bytes are another kind of command or invalid.
     pub(crate) fn of(body: &'a [u8]) -> Option<Self> {
         let mut reader = Reader::new(body);
         let (kind, remaining) = (reader.u8()?, reader.u32()?);
         (kind == KIND_ORDERS && usize::try_from(remaining).ok()? <= ORDERS_MAX).then_some(Self { reader, remaining })
     }
 
-    /// How many are to come.
+    /// Returns the number of remaining events.
     pub(crate) fn remaining(&self) -> u32 {
         self.remaining
     }
 
-    /// Whether all were read, and nothing is behind them.
+    /// Returns whether all events have been read and no bytes remain.
     pub(crate) fn is_at_end(&self) -> bool {
         self.remaining == 0 && self.reader.is_at_end()
     }
 
-    /// The ids of all, and of events that they take back; nothing where one of them can't be read.
+    /// Returns the ids of all events and of the events that they reverse, or `None` if any event is
+    /// malformed.
     fn ids(mut self) -> Option<Vec<TransferId>> {
         let mut ids = Vec::with_capacity(usize::try_from(self.remaining).unwrap_or(0));
         for _ in 0..self.remaining {
@@ -190,7 +193,7 @@ impl<'a> Orders<'a> {
 impl Iterator for Orders<'_> {
     type Item = LoanOrder;
 
-    /// Nothing more either where one can't be read; see [`Orders::is_at_end`].
+    /// Also returns `None` if an event is malformed. See [`Orders::is_at_end`].
     fn next(&mut self) -> Option<LoanOrder> {
         let remaining = self.remaining.checked_sub(1)?;
         let order = self.reader.order()?;

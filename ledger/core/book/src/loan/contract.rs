@@ -1,4 +1,4 @@
-//! What was agreed for one loan: the product's terms and the loan's own, put together.
+//! The contract of one loan: the product's terms combined with the loan's own.
 
 use super::allocation::{Allocation, InAdvance};
 use super::fees::Fees;
@@ -11,90 +11,93 @@ use fen_terms::{Percent, Terms, named};
 use std::sync::Arc;
 
 named! {
-    /// What an early repayment by `prepay` does to the schedule.
+    /// The effect of an early repayment with `prepay` on the schedule.
     Prepayment [4] {
-        /// The instalments stay; the money is allocated to them in advance.
+        /// The instalments are unchanged, and the payment is allocated to them in advance.
         KeepInstalments, "keep_instalments";
-        /// The instalments stay as large as they are, and the last ones fall away.
+        /// The instalment amount is unchanged, and the last instalments are dropped.
         ShortenTerm, "shorten_term";
-        /// As many instalments as before, each smaller.
+        /// The number of instalments is unchanged, and each becomes smaller.
         SmallerInstalments, "smaller_instalments";
-        /// Only the whole loan may be repaid early.
+        /// Only the entire loan may be repaid early.
         FullSettlementOnly, "full_settlement_only";
     }
 }
 
 named! {
-    /// What interest is reckoned on once money moves at other times than planned.
+    /// The basis of interest when payments deviate from the schedule.
     InterestOn [2] {
-        /// As planned: paying early or late changes nothing in the interest billed.
+        /// The scheduled principal: paying early or late does not change the interest billed.
         Schedule, "schedule";
-        /// The principal that is really owed, day by day.
+        /// The actual outstanding principal, day by day.
         Balance, "balance";
     }
 }
 
-/// Up to which day a loan bears interest that is repaid early.
+/// The day up to which interest accrues on a loan that is repaid early.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Hash, Debug)]
 pub enum SettlementDay {
-    /// It is free.
+    /// No interest accrues on the settlement day.
     #[default]
     Free,
-    /// It bears interest.
+    /// Interest accrues on the settlement day.
     BearsInterest,
-    /// A full settlement bears the interest of its whole period, up to the next due day; principal that is repaid early
-    /// in part bears none from its day on.
+    /// A full settlement is charged interest for the entire period, up to the next due date. A partial
+    /// prepayment stops interest on that principal from its date.
     BearsToNextDueDay,
 }
 
 impl SettlementDay {
-    /// Every choice.
+    /// All variants.
     pub const ALL: [Self; 3] = [Self::Free, Self::BearsInterest, Self::BearsToNextDueDay];
 }
 
 named! {
-    /// How a draw's down payment comes in.
+    /// How a draw's down payment is collected.
     DownPaymentFrom [2] {
-        /// The borrower repays it.
+        /// The borrower pays it as a repayment.
         Repayment, "repayment";
-        /// It is kept back from what is paid out, at the moment of the draw.
+        /// It is withheld from the disbursement at the time of the draw.
         Draw, "draw";
     }
 }
 
-/// Everything the life of a loan follows from, besides its events.
+/// Everything that determines a loan's state, apart from its events.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Contract {
-    /// The schedule's terms. `principal`, `disbursed_on` and `disbursements` follow from the draws and are not read.
+    /// The schedule's terms. `principal`, `disbursed_on` and `disbursements` are derived from the draws and
+    /// are ignored here.
     pub terms: Terms,
-    /// Where repayments go.
+    /// How repayments are allocated.
     pub allocation: Allocation,
-    /// Where repayments in advance go.
+    /// How advance repayments are allocated.
     pub in_advance: InAdvance,
-    /// What an early repayment does.
+    /// The effect of an early repayment.
     pub prepayment: Prepayment,
-    /// What interest is reckoned on.
+    /// The basis on which interest is calculated.
     pub interest_on: InterestOn,
-    /// Whether the settlement day bears interest.
+    /// Whether interest accrues on the settlement day.
     pub settlement_day: SettlementDay,
-    /// Interest on overdue principal, as a multiple of the rate (1.5 is one and a half times); `None` charges none.
+    /// The penalty interest on overdue principal, as a multiple of the loan's rate (such as 1.5). `None`
+    /// disables it.
     pub penalty_multiple: Option<Percent>,
-    /// How a draw's down payment comes in.
+    /// How a draw's down payment is collected.
     pub down_payment_from: DownPaymentFrom,
-    /// What is charged of itself.
+    /// The fees that are charged automatically.
     pub fees: Fees,
-    /// How due days avoid days off, if they do.
+    /// The holiday calendar by which due dates are rolled, if any.
     pub holidays: Option<Arc<Holidays>>,
-    /// Who bears a part of the interest, if anyone.
+    /// The interest subsidy, if any.
     pub subsidy: Option<Subsidy>,
-    /// How much of it this loan may claim in all: the borrower's cap, less what earlier loans and draws have reserved.
+    /// The total subsidy that this loan may claim: the borrower's cap, less the amount reserved by earlier
+    /// loans and draws.
     pub subsidy_room: Money,
-    /// The rules that it was made under, and keeps.
+    /// The behaviour version under which the loan was created. It never changes.
     pub behaviour: Behaviour,
 }
 
 impl Contract {
-    /// What does not reach the borrower of a draw: its down payment, if it is kept back, and its fee.
+    /// Returns the amounts withheld from a draw: its fee, and its down payment if the contract withholds it.
     pub fn kept_back(&self, drawn: Money) -> Parts {
         let principal = match self.down_payment_from {
             DownPaymentFrom::Repayment => Money::ZERO,

@@ -1,7 +1,8 @@
-//! A product's control accounts: what its loans come to in the general ledger.
+//! A product's control accounts: the general ledger balances of its loans.
 //!
-//! Their ids have the upper half all ones, so every shard keeps its own part under the same id. The lower half is the
-//! product (56 bits) and the role (8 bits); a product id that needs more than 55 bits is hashed into the rest.
+//! The upper half of their ids is all ones, so every shard stores its own part under the same id. The lower
+//! half holds the product (56 bits) and the role (8 bits). A product id that needs more than 55 bits is
+//! hashed into the remaining range.
 
 use super::money::Money;
 use super::product::{FUNDERS_MAX, ProductId};
@@ -12,9 +13,10 @@ use fen_terms::named;
 use sha2::{Digest, Sha256};
 
 named! {
-    /// What a control account is for. The number stands within the account's id, and is its index in a [`Position`].
+    /// The purpose of a control account. The number is part of the account's id and is its index in a
+    /// [`Position`].
     Role {
-        /// Asset: principal lent and not given up, the bank's own share.
+        /// Asset: the bank's own share of the principal that is lent and not written off.
         Principal = 0, "principal";
         /// Asset: interest billed and unpaid.
         InterestReceivable = 1, "interest_receivable";
@@ -28,25 +30,25 @@ named! {
         FeeIncome = 5, "fee_income";
         /// Income from penalties.
         PenaltyIncome = 6, "penalty_income";
-        /// What would be income if the loan were not in non-accrual.
+        /// Income that is suspended because the loan is in non-accrual.
         Suspense = 7, "suspense";
-        /// Expense: what was forgiven.
+        /// Expense: amounts waived.
         Waived = 8, "waived";
-        /// Expense: what was written off, and what was charged off.
+        /// Expense: amounts written off or charged off.
         WrittenOff = 9, "written_off";
-        /// Income: what came back after that.
+        /// Income: recoveries after a write-off or charge-off.
         Recovery = 10, "recovery";
-        /// Liability: what borrowers paid too much.
+        /// Liability: overpayments by borrowers.
         Overpaid = 11, "overpaid";
         /// Expense: provisions made.
         ProvisionExpense = 12, "provision_expense";
         /// Allowance: provisions made.
         Provision = 13, "provision";
-        /// What buyers of loans owe, and are owed.
+        /// Amounts owed by and to the buyers of loans.
         Sold = 14, "sold";
-        /// Money on its way.
+        /// Funds in transit.
         Clearing = 15, "clearing";
-        /// What funders are owed (credit) or have at stake (debit), one account each.
+        /// The amount owed to a funder (credit) or at risk for it (debit). Each funder has its own account.
         Funder0 = 16, "funder_payable_0";
         /// The second funder.
         Funder1 = 17, "funder_payable_1";
@@ -62,29 +64,29 @@ named! {
         Funder6 = 22, "funder_payable_6";
         /// The eighth funder.
         Funder7 = 23, "funder_payable_7";
-        /// Asset: the part of interest billed to who subsidises it.
+        /// Asset: the part of interest billed to the subsidy provider.
         SubsidyReceivable = 24, "subsidy_receivable";
-        /// Asset: the part of losses billed to who makes it good.
+        /// Asset: the part of losses billed to the compensating party.
         CompensationReceivable = 25, "compensation_receivable";
-        /// Asset: interest earned by the end of the last business date closed and not billed yet, less what was billed or
-        /// paid ahead of its days; of all loans of the product together.
+        /// Asset: interest accrued by the end of the last closed business date and not billed yet, less
+        /// interest billed or paid in advance, for all loans of the product.
         InterestAccrued = 26, "interest_accrued";
     }
 }
 
-/// How many roles there are.
+/// Number of roles.
 pub const ROLES: usize = 27;
 
 const _: () = assert!(Role::ALL.len() == ROLES && ROLES == 19 + FUNDERS_MAX, "each funder has an account");
 
 impl Role {
-    /// The account of the funder at a place of the product's list.
+    /// Returns the role of the funder at an index in the product's list.
     pub fn funder(index: usize) -> Option<Self> {
         if index < FUNDERS_MAX { Self::ALL.get(index.checked_add(16)?).copied() } else { None }
     }
 }
 
-/// The part of a control account's id that names its product.
+/// Returns the part of a control account's id that identifies its product.
 pub fn product_bits(product: ProductId) -> u64 {
     const HASHED: u64 = 1 << 55;
     match u64::try_from(product) {
@@ -98,14 +100,14 @@ pub fn product_bits(product: ProductId) -> u64 {
     }
 }
 
-/// The control account of a product for a role.
+/// Returns the id of a product's control account for a role.
 pub fn control_account(product: ProductId, role: Role) -> AccountId {
     let lower = (product_bits(product) << 8) | u64::from(role.number());
     AccountId::new(ONES << 64 | u128::from(lower))
 }
 
-/// The part that names a product in the id of what would be its control account, whether there is such a product or
-/// not.
+/// Returns the product bits of an id that has the format of a control account, whether or not that product
+/// exists.
 #[inline]
 pub(crate) fn control_product_bits(account: AccountId) -> Option<u64> {
     let id = account.get();
@@ -117,8 +119,8 @@ pub(crate) fn control_product_bits(account: AccountId) -> Option<u64> {
     (role < ROLES).then_some(lower >> 8)
 }
 
-/// The product and the role of a control account that says how an outside party stands with the bank: a funder, who
-/// subsidises interest or makes losses good, who buys loans. What it owes or is owed, money settles.
+/// Returns the product and role of a control account that holds the balance with an external party: a funder,
+/// a subsidy provider, a compensating party or a buyer of loans. Such balances are settled by payments.
 #[inline]
 pub(crate) fn counterparty_control(account: AccountId) -> Option<(u64, Role)> {
     let product = control_product_bits(account)?;
@@ -140,11 +142,12 @@ pub(crate) fn counterparty_control(account: AccountId) -> Option<(u64, Role)> {
     is_counterparty_role.then_some((product, *role))
 }
 
-/// What a loan, or all loans of a product, come to in each control account: debits positive, credits negative.
+/// The balance of one loan, or of all loans of a product, in each control account. Debits are positive and
+/// credits negative.
 #[derive(Clone, Copy, Debug)]
 pub struct Position {
     money: [Money; ROLES],
-    /// A bit for each role that may hold something: a loan moves a few of them, and only these are looked at.
+    /// One bit for each role that may be non-zero. A loan touches only a few roles, and only those are read.
     touched: u32,
 }
 
@@ -178,7 +181,7 @@ impl IndexMut<Role> for Position {
     }
 }
 
-/// The roles of a word of bits, in their order.
+/// Returns the roles in a bit set, in order.
 fn roles_of(mut bits: u32) -> impl Iterator<Item = Role> {
     core::iter::from_fn(move || {
         let role = Role::ALL.get(usize::try_from(bits.trailing_zeros()).ok()?)?;
@@ -188,7 +191,7 @@ fn roles_of(mut bits: u32) -> impl Iterator<Item = Role> {
 }
 
 impl Position {
-    /// What has to be posted to get from an earlier position to this one.
+    /// Returns the change that must be posted to get from an earlier position to this one.
     #[must_use]
     pub fn since(&self, earlier: &Self) -> Self {
         let mut change = *self;
@@ -205,40 +208,41 @@ impl Position {
         }
     }
 
-    /// All roles together: minus the money that went out to accounts outside.
+    /// Returns the sum of all roles, which is the negated amount paid out to external accounts.
     pub fn sum(&self) -> Money {
         roles_of(self.touched).map(|role| self[role]).sum()
     }
 }
 
-/// Where a product's control accounts are, by role.
+/// The slots of a product's control accounts, by role.
 pub(crate) type ControlSlots = [AccountSlot; ROLES];
 
 /// One transfer to be posted.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Leg {
-    /// Debited.
+    /// The debited account.
     pub(crate) debit: AccountSlot,
-    /// Credited.
+    /// The credited account.
     pub(crate) credit: AccountSlot,
-    /// How much, above nothing.
+    /// The amount, always positive.
     pub(crate) amount: Money,
 }
 
-/// Roles that an accountant books against each other: a provision is made from its expense, and interest that was accrued
-/// is income.
+/// Roles that are conventionally booked against each other: a provision against its expense, and accrued
+/// interest against income.
 const ROLE_PAIRS: [(Role, Role); 2] =
     [(Role::InterestIncome, Role::InterestAccrued), (Role::ProvisionExpense, Role::Provision)];
 
-/// Since the fifth behaviour also income that is suspended, or no more.
+/// From behaviour version 5, also income against suspense, when it is suspended or released.
 const ROLE_PAIRS_V5: [(Role, Role); 4] =
     [ROLE_PAIRS[0], ROLE_PAIRS[1], (Role::InterestIncome, Role::Suspense), (Role::PenaltyIncome, Role::Suspense)];
 
-/// Writes the transfers that bring a change about, so that equal changes are posted alike everywhere: what belongs together
-/// by itself, and before it all else as [`legs_by_role`] pairs it.
+/// Writes the transfers that effect a change, deterministically, so that every replica posts equal changes
+/// identically. Paired roles get their own transfers, preceded by the remainder as matched by
+/// [`legs_by_role`].
 ///
 /// # Panics
-/// As there.
+/// Panics if debits and credits differ.
 pub(crate) fn legs(
     slots: &ControlSlots,
     change: &Position,
@@ -248,7 +252,7 @@ pub(crate) fn legs(
     legs_with(ROLE_PAIRS_V5, slots, change, external, legs);
 }
 
-/// The same by the rules of the second to the fourth behaviour.
+/// Writes the transfers that effect a change under behaviour versions 2 to 4.
 pub(crate) fn legs_before_v5(
     slots: &ControlSlots,
     change: &Position,
@@ -282,10 +286,11 @@ fn legs_with<const COUNT: usize>(
     legs.extend(pairs.into_iter().flatten());
 }
 
-/// The same by the first rules: debits are paired with credits in the order of the roles, an outside account first.
+/// Writes the transfers that effect a change under behaviour version 1: debits are matched with credits in
+/// role order, starting with the external account.
 ///
 /// # Panics
-/// Where debits and credits differ: the change was reckoned wrongly.
+/// Panics if debits and credits differ, which means that the change was miscalculated.
 pub(crate) fn legs_by_role(
     slots: &ControlSlots,
     change: &Position,

@@ -1,7 +1,9 @@
-//! What a loan costs its borrower a year, as agreed: all that was lent, and all that falls due for it.
+//! The annual cost of a loan to the borrower under the contract, from all amounts lent and all amounts that
+//! fall due.
 //!
-//! The figure is that of a borrower who pays each instalment on its day: what lateness costs, or early repayment saves, is
-//! no part of what was agreed. A change of the schedule is, and so is a fee that was charged and not forgiven.
+//! The cost assumes that every instalment is paid on its due date. Late charges and savings from early
+//! repayment are not contractual and are excluded. Schedule changes are included, as are fees that were
+//! charged and not waived.
 
 use super::event::{ChargeKind, Event, EventId, EventKind};
 use super::lifecycle::{LoanLifecycle, from_terms};
@@ -10,8 +12,8 @@ use super::money::Money;
 use super::row::Row;
 use fen_terms::Day;
 
-/// What the borrower gets (negative) and pays, each on its day: nothing without a draw, but of a line that nothing was
-/// drawn of yet, as it would be were it drawn in full on the day it was opened.
+/// Returns the borrower's dated cash flows: amounts received (negative) and paid. Empty without a draw,
+/// except that an undrawn credit line is treated as fully drawn on its opening date.
 pub(super) fn contractual_cash_flows(loan: &Loan) -> Vec<(Day, Money)> {
     let events = match loan.line {
         Some(amount) if loan.events.is_empty() => {
@@ -25,19 +27,19 @@ pub(super) fn contractual_cash_flows(loan: &Loan) -> Vec<(Day, Money)> {
     disbursements.chain(lifecycle.rows.iter().map(|row| (row.due_on, owed_by_borrower(row)))).collect()
 }
 
-/// What a row asks of the borrower, but for lateness.
+/// Returns the amount that the borrower owes for a row, excluding penalties.
 fn owed_by_borrower(row: &Row) -> Money {
     row.due.principal + row.due.interest + row.due.fees - row.subsidised
 }
 
-/// The loan had each instalment been paid on its day.
+/// Returns the loan's state if every instalment had been paid on its due date.
 fn paid_on_time<'a>(loan: &'a Loan, events: &[Event]) -> LoanLifecycle<'a> {
     let mut contractual: Vec<&Event> = events.iter().filter(|event| is_contractual(event, events)).collect();
     contractual.sort_by_key(|event| (event.takes_effect_on(), event.sequence));
     let mut lifecycle = LoanLifecycle::new(&loan.contract);
     for event in contractual {
         let mut next = lifecycle.clone();
-        // What was spread anew of a late loan may leave nothing to spread of a punctual one.
+        // Re-amortising a late loan may have nothing to apply to when the loan is paid on time.
         if pay_until(&mut next, event.takes_effect_on()).and_then(|()| next.apply(event).ok()).is_some() {
             lifecycle = next;
         }
@@ -45,7 +47,8 @@ fn paid_on_time<'a>(loan: &'a Loan, events: &[Event]) -> LoanLifecycle<'a> {
     lifecycle
 }
 
-/// Pays what falls due up to a day, each on its own; `None` where that does not settle it.
+/// Pays everything that falls due up to a day, each amount on its due date. Returns `None` if that does not
+/// settle it.
 fn pay_until(lifecycle: &mut LoanLifecycle<'_>, until: Day) -> Option<()> {
     for _ in 0..=lifecycle.rows.len() {
         let due = lifecycle.rows.iter().filter(|row| !row.is_settled()).map(|row| row.due_on).min();
@@ -58,7 +61,7 @@ fn pay_until(lifecycle: &mut LoanLifecycle<'_>, until: Day) -> Option<()> {
     None
 }
 
-/// Whether an event changes what was agreed.
+/// Returns whether an event changes the contractual cash flows.
 fn is_contractual(event: &Event, events: &[Event]) -> bool {
     let is_waived = |id: EventId| {
         events.iter().any(|event| matches!(event.kind, EventKind::Waive { charge } if charge == id))

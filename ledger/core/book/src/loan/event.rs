@@ -1,26 +1,26 @@
-//! What happens to a loan, as the fold reads it.
+//! Loan events, as read by the fold.
 
 use super::allocation::InAdvance;
 use super::money::Money;
 use fen_terms::{Day, Percent, Period};
 
-/// Names an event of a loan; chosen by the client, in one space with transfer ids.
+/// The id of a loan event. It is chosen by the client and shares one namespace with transfer ids.
 pub type EventId = u128;
 
 /// Fee or penalty.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum ChargeKind {
-    /// For a service.
+    /// A charge for a service.
     Fee,
-    /// For being late.
+    /// A charge for late payment.
     Penalty,
 }
 
 impl ChargeKind {
-    /// Every choice.
+    /// All variants.
     pub const ALL: [Self; 2] = [Self::Fee, Self::Penalty];
 
-    /// The name that people and programs read.
+    /// Returns the name used in APIs and output.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Fee => "fee",
@@ -29,107 +29,108 @@ impl ChargeKind {
     }
 }
 
-/// One event.
+/// A loan event.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Event {
-    /// Who it is.
+    /// The event's id.
     pub id: EventId,
-    /// The day it counts from; at most the business date.
+    /// The effective date; never after the business date.
     pub effective_on: Day,
-    /// Its place in the order of arrival.
+    /// The position in arrival order.
     pub sequence: u64,
-    /// What happened.
+    /// The kind of event and its data.
     pub kind: EventKind,
 }
 
-/// What happened.
+/// The kind of a loan event, with its data.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum EventKind {
-    /// Money was paid out: the whole loan, or a draw of it.
+    /// A disbursement of the entire loan or of one draw.
     Disburse {
-        /// How much.
+        /// The amount disbursed.
         amount: Money,
     },
-    /// The borrower paid.
+    /// A repayment by the borrower.
     Repay {
-        /// How much.
+        /// The amount repaid.
         amount: Money,
-        /// Where what is paid in advance goes, if not where the product says.
+        /// How an advance payment is allocated, if this overrides the product's setting.
         in_advance: Option<InAdvance>,
     },
-    /// The borrower paid back early, as the product's prepayment rule says.
+    /// An early repayment under the product's prepayment rule.
     Prepay {
-        /// How much.
+        /// The amount prepaid.
         amount: Money,
     },
     /// A fee or a penalty was charged.
     Charge {
-        /// Which.
+        /// Whether it is a fee or a penalty.
         kind: ChargeKind,
-        /// How much.
+        /// The amount charged.
         amount: Money,
         /// It is billed with the first instalment due on or after this day.
         due_on: Day,
     },
-    /// What is unpaid of a charge was forgiven.
+    /// The unpaid part of a charge was waived.
     Waive {
         /// The charge.
         charge: EventId,
     },
-    /// Fees or penalties were forgiven up to an amount, whatever they were charged for, the oldest first.
+    /// Fees or penalties were waived up to an amount, oldest first, regardless of which charge they came
+    /// from.
     Forgive {
-        /// Which.
+        /// Whether fees or penalties are waived.
         kind: ChargeKind,
-        /// How much at most.
+        /// The maximum amount waived.
         amount: Money,
     },
-    /// A payment was taken back by the payer's bank.
+    /// A payment was reversed by the payer's bank.
     Chargeback {
-        /// How much.
+        /// The amount reversed.
         amount: Money,
     },
-    /// An overpaid balance was paid out.
+    /// An overpaid balance was refunded.
     Refund {
-        /// How much.
+        /// The amount refunded.
         amount: Money,
     },
-    /// The instalment due `from`, and those after it, were moved.
+    /// The instalment due on `from` and all later ones were rescheduled.
     ShiftDueDate {
-        /// The due day that moves.
+        /// The original due date.
         from: Day,
-        /// Where to; the later ones follow it, period by period.
+        /// The new due date. Later instalments follow at the regular period.
         to: Day,
     },
-    /// The rate changed, from the event's day on.
+    /// The rate changed, from the event's effective date.
     ChangeRate {
-        /// The new rate, by the year or the day as before.
+        /// The new rate, on the same annual or daily basis as before.
         rate: Percent,
     },
-    /// The loan was stretched or shortened to so many instalments in all.
+    /// The term was extended or shortened to a new total number of instalments.
     ChangePeriods {
-        /// How many, those past included.
+        /// The total number of instalments, including past ones.
         periods: u16,
     },
-    /// What is owed was spread anew: nothing is past due any more.
+    /// The outstanding amount was restructured into a new schedule, so nothing is past due any more.
     Restructure {
-        /// The first new due day.
+        /// The first due date of the new schedule.
         first_due_on: Day,
-        /// Over how many instalments.
+        /// The number of instalments in the new schedule.
         periods: u16,
         /// The new rate, if it changes.
         rate: Option<Percent>,
-        /// The new distance between due days, if it changes.
+        /// The new interval between due dates, if it changes.
         period: Option<Period>,
     },
-    /// What was past due was spread over the instalments to come.
+    /// The arrears were spread over the remaining instalments.
     Reamortise,
-    /// The loan was given up as an asset; the borrower still owes it.
+    /// The loan was charged off: it is no longer an asset, but the borrower still owes it.
     ChargeOff,
-    /// What is outstanding was given up.
+    /// The outstanding amount was written off.
     WriteOff,
-    /// Something came back after the write-off.
+    /// An amount was recovered after the write-off.
     Recover {
-        /// How much.
+        /// The amount recovered.
         amount: Money,
     },
     /// The loan was sold.
@@ -140,8 +141,8 @@ pub enum EventKind {
 }
 
 impl Event {
-    /// The day on which the fold comes to it: a charge whose due day was already past when it was made counts from
-    /// its due day, "as if it had come in time".
+    /// Returns the day on which the fold applies the event. A charge whose due date had already passed when
+    /// it was made takes effect on that due date, as if it had arrived on time.
     pub fn takes_effect_on(&self) -> Day {
         match self.kind {
             EventKind::Charge { due_on, .. } => self.effective_on.min(due_on),

@@ -1,40 +1,41 @@
-//! Fees that a product charges of itself: when money is paid out, with each instalment, and once for a late one.
+//! Fees that a product charges automatically: at disbursement, with each instalment, and once per late
+//! instalment.
 
 use super::accrual;
 use super::money::Money;
 use fen_terms::{Percent, Rounding};
 
-/// What a fee comes to: an amount, a share of what it is reckoned on, or both.
+/// The size of a fee: a fixed amount, a percentage of its base, or both.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FeeRule {
-    /// In minor units, whatever it is reckoned on.
+    /// The fixed amount in minor units, independent of the base.
     pub amount: Money,
-    /// Per cent of what it is reckoned on.
+    /// The percentage of the base.
     pub percent: Percent,
 }
 
-/// A fee for an instalment that is not paid in time, once for each.
+/// A fee charged once for each instalment that is not paid on time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LateFee {
-    /// How much; reckoned on what is unpaid of the instalment's principal and interest.
+    /// The size of the fee. Its base is the instalment's unpaid principal and interest.
     pub rule: FeeRule,
-    /// So many days after the due day.
+    /// Number of days after the due date at which the fee is charged.
     pub after_days: u16,
 }
 
-/// What is charged of itself.
+/// The fees that are charged automatically.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Fees {
-    /// Of each draw, kept back from what is paid out.
+    /// The fee on each draw, withheld from the disbursement.
     pub disbursement: Option<FeeRule>,
-    /// Of each instalment's principal and interest as planned, billed with it.
+    /// The fee on each instalment's scheduled principal and interest, billed with the instalment.
     pub instalment: Option<FeeRule>,
-    /// Of what is late.
+    /// The fee on late instalments.
     pub late: Option<LateFee>,
 }
 
 impl FeeRule {
-    /// The fee on a base, its share rounded once by the product's rule.
+    /// Returns the fee on a base amount. The percentage part is rounded once, by the product's rule.
     pub fn of(&self, base: Money, rounding: &Rounding) -> Money {
         let percent = accrual::ratio(self.percent.numerator(), self.percent.denominator());
         let share = accrual::exact(base.or_zero()) * percent / accrual::ratio(100, 1);
@@ -44,12 +45,12 @@ impl FeeRule {
 }
 
 impl Fees {
-    /// What is kept back of a draw; never more than the draw.
+    /// Returns the fee withheld from a draw, which never exceeds the draw.
     pub fn of_draw(&self, drawn: Money, rounding: &Rounding) -> Money {
         self.disbursement.map_or(Money::ZERO, |rule| rule.of(drawn, rounding).min(drawn))
     }
 
-    /// Every rule there is.
+    /// Returns all configured fee rules.
     pub fn rules(&self) -> impl Iterator<Item = FeeRule> {
         [self.disbursement, self.instalment, self.late.map(|late| late.rule)].into_iter().flatten()
     }

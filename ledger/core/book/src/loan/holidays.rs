@@ -1,26 +1,26 @@
-//! Days on which the bank does not do business, and where a due day moves that falls on one.
+//! The bank's holiday calendar, and how a due date that falls on a non-business day is rolled.
 //!
-//! The table is part of the product and so of the book: every replica rolls alike, and a loan keeps the table under
-//! which it was made.
+//! The calendar is part of the product and therefore of the book, so every replica rolls dates identically. A
+//! loan keeps the calendar under which it was created.
 
 use fen_terms::{Day, Weekday, named};
 
-/// The most days off in a product's table.
+/// Maximum number of holidays in a product's calendar.
 pub const HOLIDAYS_MAX: usize = 4_096;
 
 named! {
-    /// Where a due day on a day off moves to.
+    /// The business day convention for a due date that falls on a non-business day.
     Roll [3] {
         /// To the next business day.
         Following, "following";
-        /// To the next business day of the same month, else to the one before.
+        /// To the next business day if it is in the same month, otherwise to the previous one.
         ModifiedFollowing, "modified_following";
-        /// To the business day before.
+        /// To the previous business day.
         Preceding, "preceding";
     }
 }
 
-/// All days of the week, Monday first, by their names in a product.
+/// All days of the week, starting with Monday, with their names in product definitions.
 pub const WEEKDAYS: [(Weekday, &str); 7] = [
     (Weekday::Monday, "monday"),
     (Weekday::Tuesday, "tuesday"),
@@ -31,21 +31,21 @@ pub const WEEKDAYS: [(Weekday, &str); 7] = [
     (Weekday::Sunday, "sunday"),
 ];
 
-/// A table of days off with its rule.
+/// A holiday calendar and its business day convention.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Holidays {
-    /// Where due days move.
+    /// The business day convention.
     pub roll: Roll,
-    /// Days of the week on which there is no business.
+    /// Days of the week that are not business days.
     pub weekend: Vec<Weekday>,
-    /// Days off beside them, rising.
+    /// Additional holidays, in ascending order.
     pub days_off: Vec<Day>,
-    /// Days that are worked although they fall on a weekend, rising.
+    /// Weekend dates that are business days, in ascending order.
     pub working_days: Vec<Day>,
 }
 
 impl Holidays {
-    /// Whether the bank does business on a day.
+    /// Returns whether `day` is a business day.
     pub fn is_business_day(&self, day: Day) -> bool {
         if self.days_off.binary_search(&day).is_ok() {
             return false;
@@ -53,7 +53,8 @@ impl Holidays {
         !self.weekend.contains(&day.weekday()) || self.working_days.binary_search(&day).is_ok()
     }
 
-    /// Where a due day moves to; itself, if it is a business day or the calendar ends.
+    /// Returns the rolled due date. The date is unchanged if it is a business day or the calendar's range
+    /// ends first.
     pub fn rolled(&self, day: Day) -> Day {
         match self.roll {
             Roll::Following => self.next(day, 1),
@@ -76,7 +77,7 @@ impl Holidays {
         candidate
     }
 
-    /// Whether the lists rise, so that they can be searched.
+    /// Returns whether the lists are strictly ascending, as binary search requires.
     pub fn rises(&self) -> bool {
         let is_ascending = |days: &[Day]| days.windows(2).all(|pair| pair[0] < pair[1]);
         is_ascending(&self.days_off) && is_ascending(&self.working_days)

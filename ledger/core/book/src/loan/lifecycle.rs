@@ -1,17 +1,20 @@
-//! The life of a loan: the canonical answer to "what is due, paid and owed", as a pure fold of its events.
+//! The lifecycle of a loan: the canonical amounts due, paid and outstanding, computed as a pure fold over its
+//! events.
 //!
-//! [`Life::fold`] takes what was agreed, the events in any order and the day of asking. Events are read by the day
-//! they count from, then by arrival: a backdated event, or one that was reversed (and is left out), gives exactly the
-//! books that it would have given in time. Nothing is kept between two folds.
+//! [`LoanLifecycle::fold`] takes the contract, the events in any order and the as-of date. Events are applied
+//! by effective date, then in arrival order. A backdated event, or a reversed one (which is omitted),
+//! therefore yields exactly the state that timely processing would have produced. No state is retained
+//! between folds.
 //!
-//! **Invariants.** Row by row and component by component, due = paid + waived + written off + borne by others +
-//! outstanding. Principal due over all rows = drawn + credited. What the borrower paid = what the rows were paid + the overpaid balance +
-//! what was refunded or charged back out of it. Interest is exact until billed and rounded once per row.
+//! **Invariants.** For each row and component, due = paid + waived + written off + subsidised + outstanding.
+//! Principal due over all rows = drawn + credited. The borrower's payments = amounts paid on the rows + the
+//! overpaid balance + refunds and chargebacks taken from it. Interest is exact until billed and is rounded
+//! once per row.
 //!
-//! **Deliberately absent.** Accounts and postings (they follow from the difference of two lives), whether an event
-//! may be refused because of the borrower's balance, and any clock.
+//! **Out of scope.** Accounts and postings (they are derived from the difference between two states),
+//! rejecting an event because of the borrower's balance, and any clock.
 //!
-//! Tested against published lives of other engines in `tests/lives`.
+//! Tested against published scenarios of other engines in `tests/lives`.
 
 use super::allocation::InAdvance;
 use super::bullet::BulletInterest;
@@ -23,16 +26,16 @@ use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
 use fen_terms::{Day, Draw, Rate, Terms};
 
-/// What one event did.
+/// The effect of one event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Effect {
     /// The event.
     pub event: EventId,
-    /// The day it counted from.
+    /// The effective date.
     pub on: Day,
-    /// What it paid, or what it gave up.
+    /// The amounts that it paid, waived or wrote off.
     pub parts: Parts,
-    /// What it left over (positive) or took out of the overpaid balance (negative).
+    /// The amount that it added to (positive) or took from (negative) the overpaid balance.
     pub overpaid: Money,
 }
 
@@ -43,112 +46,118 @@ pub struct Charged {
     pub event: EventId,
     /// Fee or penalty.
     pub kind: ChargeKind,
-    /// How much.
+    /// The amount charged.
     pub amount: Money,
-    /// What of it was forgiven.
+    /// The part that was waived.
     pub waived: Money,
-    /// From when it is owed.
+    /// The date from which it is owed.
     pub due_on: Day,
     /// The row it is billed with.
     pub row_key: u32,
 }
 
-/// How a loan stood when it was charged off.
+/// A loan's balances at the time it was charged off.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ChargedOff {
-    /// The day.
+    /// The charge-off date.
     pub on: Day,
-    /// What was owed.
+    /// The amounts outstanding.
     pub outstanding: Parts,
-    /// What had been paid.
+    /// The amounts paid.
     pub paid: Parts,
-    /// What had been credited back.
+    /// The amount credited back.
     pub credited: Money,
 }
 
-/// That a loan was sold.
+/// The sale of a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Sold {
     /// The buyer.
     pub owner: u128,
-    /// From this day on.
+    /// The date of the sale.
     pub on: Day,
-    /// What had been billed or paid of it by then; what is earned later is the buyer's.
+    /// The amounts billed or paid by that date. Later earnings belong to the buyer.
     pub earned: Parts,
-    /// Interest of the days before that no bill had asked for.
+    /// Interest accrued before the sale but not billed.
     pub accrued: Money,
 }
 
-/// That a loan was spread anew and is watched: it counts as no sounder than it was until good payment is shown.
+/// The probation of a restructured loan: its classification cannot improve until it shows a record of timely
+/// payment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Watched {
-    /// The watch runs from this day: that of the new schedule, or the last one on which anything was past due since.
+    /// The start of the probation: the date of the new schedule, or the last day since then on which anything
+    /// was past due.
     pub since: Day,
-    /// How many days past due the loan was when it was spread anew.
+    /// The loan's days past due when it was restructured.
     pub days_past_due: u32,
 }
 
-/// Where a schedule begins: so many instalments and draws lie before it.
+/// The start of a schedule, as the number of instalments and draws that precede it.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct ScheduleStart {
     pub(super) instalments: usize,
     pub(super) draws: usize,
 }
 
-/// A loan as of a day.
+/// The state of a loan as of a day.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoanLifecycle<'a> {
     pub(super) contract: &'a Contract,
-    /// The schedule's terms as they stand: draws so far, due days and rate as last changed.
+    /// The current schedule terms: the draws so far, and the due dates and rate as last changed.
     pub(super) terms: Terms,
-    /// The rows, by due day.
+    /// The rows, sorted by due date.
     pub rows: Vec<Row>,
-    /// Money paid out, in order of the day.
+    /// The disbursements, in date order.
     pub draws: Vec<Draw>,
-    /// The schedules after the first: a line outlives them.
+    /// The schedules after the first. A credit line can outlive several schedules.
     pub(super) later_schedules: Vec<ScheduleStart>,
-    /// The rates, each from its day on.
+    /// The rates, each with its effective date.
     pub(super) rates: Vec<(Day, Rate)>,
-    /// What lowered (positive) or raised the principal owed, and from which day that counts for interest.
+    /// Reductions (positive) and increases of the outstanding principal, each with its value date for
+    /// interest.
     pub(super) movements: Vec<(Day, Money)>,
-    /// How interest is reckoned, if it is a bullet.
+    /// How interest is calculated if this is a bullet loan.
     pub(super) bullet: BulletInterest,
     /// Fees and penalties charged.
     pub charges: Vec<Charged>,
-    /// What was paid beyond all that was owed.
+    /// The amount paid in excess of everything owed.
     pub overpaid: Money,
-    /// Which repayments that came from, oldest first.
+    /// The repayments from which the overpaid balance came, oldest first.
     pub(super) overpaid_from: Vec<(usize, Day, Money)>,
-    /// What each event did, in the order of effect.
+    /// The effect of each event, in the order applied.
     pub effects: Vec<Effect>,
-    /// How it stood when it was charged off, if it was.
+    /// The balances at charge-off, if the loan was charged off.
     pub charged_off: Option<ChargedOff>,
-    /// The day it was written off.
+    /// The write-off date.
     pub written_off_on: Option<Day>,
-    /// What came back after the write-off.
+    /// The amount recovered after the write-off.
     pub recovered: Money,
-    /// Who owns it, if it was sold, and since when.
+    /// The buyer and date, if the loan was sold.
     pub sold: Option<Sold>,
-    /// Interest for lateness is reckoned up to this day.
+    /// The day up to which penalty interest is calculated.
     pub(super) penalties_accrued_to: Day,
-    /// Whether it was settled early, in full, at the interest of the day: nothing is repriced any more.
+    /// Whether the loan was settled early and in full, with interest up to that day. If so, it is never
+    /// repriced again.
     pub(super) is_settled_early: bool,
-    /// Early settlements: the day, and the principal of each row (by its key, in their order) that bears nothing from then on.
+    /// Early settlements: the date, and for each row (by key, in row order) the principal that accrues no
+    /// interest from then on.
     pub(super) settlements: Vec<(Day, Vec<(u32, Money)>)>,
-    /// Names the row that holds what was past due when the rest was spread anew.
+    /// The key of the row that holds the arrears from when the rest was restructured.
     pub(super) arrears_key: u32,
-    /// Since when it is watched, if it was spread anew.
+    /// The probation, if the loan was restructured.
     pub watched: Option<Watched>,
-    /// The rules by which its position is posted; those of its schedule are the contract's.
+    /// The behaviour version by which the position is posted. The schedule uses the contract's version.
     pub(crate) posting_behaviour: Behaviour,
     pub(super) next_key: u32,
 }
 
 impl<'a> LoanLifecycle<'a> {
-    /// The loan as of a day, from its events in any order.
+    /// Computes the loan's state as of a day from its events, given in any order.
     ///
     /// # Errors
-    /// The status of the first event that can't be: only a command's own new event is ever refused so.
+    /// Returns the status of the first invalid event. Only the new event of the current command is ever
+    /// rejected this way.
     pub fn fold(contract: &'a Contract, events: &[Event], as_of: Day) -> Result<Self, LoanStatus> {
         let mut ordered: Vec<&Event> = events.iter().collect();
         ordered.sort_by_key(|event| (event.takes_effect_on(), event.sequence));
@@ -161,7 +170,7 @@ impl<'a> LoanLifecycle<'a> {
         Ok(lifecycle)
     }
 
-    /// A loan that nothing has happened to.
+    /// Creates the state of a loan without events.
     pub(super) fn new(contract: &'a Contract) -> Self {
         Self {
             contract,
@@ -190,7 +199,7 @@ impl<'a> LoanLifecycle<'a> {
         }
     }
 
-    /// Lets an event happen, after all that came before it.
+    /// Applies an event after all earlier ones.
     pub(super) fn apply(&mut self, event: &Event) -> Result<(), LoanStatus> {
         let on = event.takes_effect_on();
         if self.draws.is_empty() && !matches!(event.kind, EventKind::Disburse { .. }) {
@@ -267,34 +276,35 @@ impl<'a> LoanLifecycle<'a> {
         Ok(())
     }
 
-    /// A loan that was given up or sold is not drawn upon: either, dated before a draw, is refused.
+    /// Checks that the loan can still be drawn. A charge-off, write-off or sale dated before a draw is
+    /// rejected.
     fn check_drawable(&self) -> Result<(), LoanStatus> {
         let is_derecognised = self.charged_off.is_some() || self.written_off_on.is_some() || self.sold.is_some();
         if is_derecognised { Err(LoanStatus::EventMustNotPrecedeDisbursement) } else { Ok(()) }
     }
 
-    /// What is owed, over all rows.
+    /// Returns the outstanding amounts over all rows.
     pub fn outstanding(&self) -> Parts {
         self.rows.iter().map(Row::outstanding).sum()
     }
 
-    /// All money paid out.
+    /// Returns the total amount disbursed.
     pub fn drawn(&self) -> Money {
         self.draws.iter().map(|draw| from_terms(draw.amount)).sum()
     }
 
-    /// Whether overdue principal bears interest for lateness.
+    /// Returns whether overdue principal accrues penalty interest.
     pub fn bears_lateness(&self) -> bool {
         self.contract.penalty_multiple.is_some_and(|multiple| !multiple.is_zero())
             && !self.terms.rate.percent.is_zero()
     }
 
-    /// Whether nothing is owed and nothing is owed back.
+    /// Returns whether nothing is outstanding and nothing is overpaid.
     pub fn is_closed(&self) -> bool {
         !self.outstanding().total().is_positive() && self.overpaid.is_zero()
     }
 
-    /// The due day of the oldest row that is not settled and was due before `as_of`.
+    /// Returns the due date of the oldest unsettled row that was due before `as_of`.
     pub fn overdue_since(&self, as_of: Day) -> Option<Day> {
         if self.written_off_on.is_some() {
             return None;
@@ -302,12 +312,12 @@ impl<'a> LoanLifecycle<'a> {
         self.rows.iter().find(|row| row.due_on < as_of && !row.is_settled()).map(|row| row.due_on)
     }
 
-    /// Days past due of the oldest row that is not settled.
+    /// Returns the days past due of the oldest unsettled row.
     pub fn days_past_due(&self, as_of: Day) -> u32 {
         self.overdue_since(as_of).map_or(0, |since| since.days_until(as_of).max(0).unsigned_abs())
     }
 
-    /// Begins a watch, or goes on with one; loans of the first rules know none.
+    /// Starts or continues a probation. Loans of behaviour version 1 have none.
     fn start_probation(&mut self, since: Day, days_past_due: u32) {
         if self.contract.behaviour >= Behaviour::SECOND {
             let previous_days = self.watched.map_or(0, |probation| probation.days_past_due);
@@ -326,19 +336,20 @@ impl<'a> LoanLifecycle<'a> {
     }
 
     fn reprice_on_balance(&mut self, as_of: Day) {
-        // Nothing is billed on a loan that was given up; those of earlier rules went on.
+        // Nothing is billed on a written-off loan. Before behaviour version 5, billing continued.
         let is_written_off = self.written_off_on.is_some() && self.contract.behaviour >= Behaviour::FIFTH;
         if self.contract.interest_on == InterestOn::Balance && !self.is_settled_early && !is_written_off {
             self.reprice(0, Some(self.repricing_cutoff(as_of)));
         }
     }
 
-    /// Up to which day what is really owed changes the schedule: no further than a charge-off, after which it stays.
+    /// Returns the day up to which the actual balance affects the schedule. A charge-off freezes the
+    /// schedule.
     pub(super) fn repricing_cutoff(&self, day: Day) -> Day {
         self.charged_off.map_or(day, |charged_off| charged_off.on.min(day))
     }
 
-    /// Interest and fees for lateness, up to a day, on what was overdue until then.
+    /// Accrues penalty interest and late fees on overdue amounts up to a day.
     fn accrue_late_charges_to(&mut self, to: Day) {
         if to > self.penalties_accrued_to {
             if self.contract.penalty_multiple.is_some() {
@@ -353,7 +364,7 @@ impl<'a> LoanLifecycle<'a> {
         }
     }
 
-    /// Charges each instalment that has been late for as long as the product says its fee, once.
+    /// Charges the late fee, once, on each instalment that has been overdue for the product's number of days.
     fn charge_late_fees(&mut self, to: Day) {
         let Some(late) = self.contract.fees.late else { return };
         let rounding = &self.contract.terms.rounding;
@@ -369,8 +380,8 @@ impl<'a> LoanLifecycle<'a> {
         }
     }
 
-    /// What is kept back from what is paid out of a draw: its down payment, where the product says so, and its fee, in a
-    /// row of its own.
+    /// Withholds from a draw its down payment, if the product requires that, and its fee, which gets its own
+    /// row.
     fn withhold(&mut self, drawn: Money, on: Day) -> Parts {
         let withheld = self.contract.kept_back(drawn);
         let fee = withheld.fees;
@@ -396,12 +407,12 @@ impl<'a> LoanLifecycle<'a> {
     fn add_overpaid(&mut self, rest: Money, on: Day) {
         if rest.is_positive() {
             self.overpaid += rest;
-            // The effect of the event under way is pushed after it: it will have this index.
+            // The current event's effect is pushed later and will have this index.
             self.overpaid_from.push((self.effects.len(), on, rest));
         }
     }
 
-    /// Pays what has come to be owed out of the overpaid balance, on a day.
+    /// Uses the overpaid balance to pay newly owed amounts on a day.
     fn use_overpaid(&mut self, on: Day) -> Parts {
         let mut used = Effect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         if self.overpaid.is_positive() {
@@ -410,7 +421,8 @@ impl<'a> LoanLifecycle<'a> {
         used.parts
     }
 
-    /// Pays what has come to be owed out of the overpaid balance, each part on the day it was paid in.
+    /// Uses the overpaid balance to pay newly owed amounts, dating each part on the day it was originally
+    /// paid.
     fn use_overpaid_by_origin(&mut self) {
         let origins = core::mem::take(&mut self.overpaid_from);
         for (index, on, amount) in origins {
@@ -436,7 +448,8 @@ impl<'a> LoanLifecycle<'a> {
         self.charges.push(Charged { event, kind, amount, waived: Money::ZERO, due_on, row_key });
     }
 
-    /// The first instalment due on or after a day; after the last, the extra row, moved on to that day.
+    /// Returns the index of the first instalment due on or after a day. After the last instalment, returns
+    /// the extra row, moved to that day.
     fn row_for_charge(&mut self, due_on: Day) -> usize {
         let accepts_charges = |row: &Row| matches!(row.kind, RowKind::Instalment | RowKind::Extra);
         if let Some(index) = self.rows.iter().position(|row| accepts_charges(row) && row.due_on >= due_on) {
@@ -445,7 +458,7 @@ impl<'a> LoanLifecycle<'a> {
         self.extra_row(due_on)
     }
 
-    /// The extra row, due on a day at the earliest.
+    /// Returns the index of the extra row, making it due no earlier than `due_on`.
     fn extra_row(&mut self, due_on: Day) -> usize {
         let last = self.rows.iter().rposition(|row| row.kind == RowKind::Extra);
         if let Some(row) = last.and_then(|index| self.rows.get_mut(index)) {
@@ -473,7 +486,7 @@ impl<'a> LoanLifecycle<'a> {
         Ok(parts)
     }
 
-    /// Forgives fees or penalties, whatever they were charged for, in order of the due days.
+    /// Waives fees or penalties in due date order, regardless of which charge they came from.
     fn forgive(&mut self, kind: ChargeKind, amount: Money) -> Result<Parts, LoanStatus> {
         let component = component_of(kind);
         if amount > self.outstanding()[component] {
@@ -488,7 +501,7 @@ impl<'a> LoanLifecycle<'a> {
         Ok(Parts::of(component, amount - rest))
     }
 
-    /// What of a charge is unpaid: charges of one row and kind are paid in the order they fell due.
+    /// Returns the unpaid part of a charge. Charges of the same row and kind are paid in due date order.
     pub fn charge_unpaid(&self, event: EventId) -> Option<Money> {
         let target = self.charges.iter().find(|charged| charged.event == event)?;
         let row = self.rows.iter().find(|row| row.key == target.row_key)?;
@@ -511,8 +524,8 @@ impl<'a> LoanLifecycle<'a> {
         None
     }
 
-    /// Gives money back to the borrower: out of the overpaid balance first, the rest as principal of the instalment
-    /// of its day. Says how much became principal.
+    /// Returns money to the borrower, first from the overpaid balance and then as principal of that day's
+    /// instalment. Returns the amount that became principal.
     fn credit(&mut self, amount: Money, on: Day) -> Money {
         let repaid = amount.min(self.overpaid);
         self.overpaid -= repaid;
@@ -524,14 +537,16 @@ impl<'a> LoanLifecycle<'a> {
         if let Some(row) = self.rows.get_mut(index) {
             row.due.principal += amount;
             row.credited += amount;
-            // A row that was paid more than it owes by now takes less of the balance than it bears: the rest stays.
+            // A row that is already overpaid absorbs less than the amount offered. The rest stays in the
+            // overpaid balance.
             self.overpaid += repaid - row.pay(Component::Principal, repaid, on);
         }
         self.movements.push((on, -new_principal));
         new_principal
     }
 
-    /// The first instalment due after a day, or the last if it is due that day; else the extra row.
+    /// Returns the index of the first instalment due after a day, or of the last one if it is due on that
+    /// day, or else of the extra row.
     fn row_for_credit(&mut self, on: Day) -> usize {
         let instalment = |row: &Row| row.kind == RowKind::Instalment;
         if let Some(index) = self.rows.iter().position(|row| instalment(row) && row.due_on > on) {
@@ -555,18 +570,18 @@ impl<'a> LoanLifecycle<'a> {
         parts
     }
 
-    /// Whether a prepayment may be only in full.
+    /// Returns whether only full prepayment is allowed.
     pub(super) fn must_settle_in_full(&self) -> bool {
         self.contract.prepayment == Prepayment::FullSettlementOnly
     }
 
-    /// Where repayments in advance go, unless one says otherwise.
+    /// Returns the default allocation of advance repayments.
     pub(super) fn in_advance(&self) -> InAdvance {
         self.contract.in_advance
     }
 }
 
-/// The component a charge is.
+/// Returns the component that a kind of charge belongs to.
 pub(super) const fn component_of(kind: ChargeKind) -> Component {
     match kind {
         ChargeKind::Fee => Component::Fee,
@@ -574,12 +589,12 @@ pub(super) const fn component_of(kind: ChargeKind) -> Component {
     }
 }
 
-/// Money of a schedule as money of a loan.
+/// Converts a schedule amount to a loan amount.
 pub(super) fn from_terms(money: fen_terms::Money) -> Money {
     Money::new(i128::try_from(money.get()).expect("a schedule's money is bounded"))
 }
 
-/// Money of a loan as money of a schedule.
+/// Converts a loan amount to a schedule amount.
 pub(super) fn to_terms(money: Money) -> fen_terms::Money {
     fen_terms::Money::new(money.to_amount().get())
 }

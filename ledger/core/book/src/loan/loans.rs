@@ -1,4 +1,4 @@
-//! The loans of a book: products, the register of loans, and the business date.
+//! The loan state of a book: products, the loan register and the business date.
 
 use super::bank_days::BankDays;
 use super::compact::{CompactState, CompactTerms};
@@ -23,67 +23,69 @@ use fen_terms::Day;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One loan with its events: what is folded. A loan in the compact state is told so only when asked for.
+/// A loan with its events, which is the input to a fold. A loan in compact state is expanded to this form
+/// only on demand.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Loan {
-    /// Who it is.
+    /// The loan's id.
     pub id: LoanId,
-    /// The product it is of.
+    /// The loan's product.
     pub product_id: ProductId,
-    /// The product as it was when the loan was made; its later versions are for later loans.
+    /// The product version at origination. Later versions apply only to later loans.
     pub product_version: u32,
     /// The borrower's account.
     pub account_id: AccountId,
-    /// What was agreed.
+    /// The agreed terms.
     pub contract: Contract,
-    /// What is kept with it.
+    /// The origination data stored with the loan.
     pub facts: Facts,
-    /// The line, where it is one.
+    /// The credit limit, if this is a credit line.
     pub line: Option<Money>,
-    /// Whether it was a line whose opening was taken back.
+    /// Whether this was a credit line whose opening was reversed.
     pub is_cancelled: bool,
-    /// The day the line was opened or the loan first drawn.
+    /// The date on which the line was opened or the loan was first drawn.
     pub opened_on: Day,
-    /// Its events, in order of arrival, without those reversed.
+    /// The loan's events in order of arrival, excluding reversed ones.
     pub events: Vec<Event>,
-    /// Its position, as posted.
+    /// The loan's posted position.
     pub(crate) posted: Position,
-    /// What it earns before it is billed, as it is in its product's sums.
+    /// The loan's unbilled interest, as included in its product's totals.
     pub(crate) unbilled: Unbilled,
-    /// What it holds of its borrower's cap for the subsidy, as it is in its product's sums.
+    /// The part of the borrower's subsidy cap that the loan uses, as included in its product's totals.
     pub(crate) subsidy_held: Money,
-    /// The rules by which these are posted.
+    /// The behaviour version under which these values were posted.
     pub(crate) behaviour: Behaviour,
 }
 
-/// A product's versions, and what its loans come to.
+/// A product's versions and the totals of its loans.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct ProductVersions {
-    /// Every version, the newest last.
+    /// All versions, oldest first.
     pub(crate) versions: Vec<Product>,
-    /// Where its control accounts are.
+    /// The slots of the product's control accounts.
     pub(crate) controls: ControlSlots,
     /// The sum of its loans' positions.
     pub(crate) posted: Position,
-    /// What outside parties paid or were paid of what its loans come to for them.
+    /// The amounts that external parties have paid or been paid to settle their shares of the loans.
     pub(crate) settled: Position,
     /// The principal outstanding.
     pub(crate) exposure: Money,
-    /// How many borrowers have something outstanding.
+    /// The number of borrowers with an outstanding balance.
     pub(crate) borrowers: u32,
-    /// By borrower, what of the subsidy's cap the loans hold; those without left out.
+    /// The subsidy cap in use, by borrower. Borrowers who use none are omitted.
     pub(crate) subsidies: BTreeMap<u128, Money>,
-    /// What its loans have earned and not billed.
+    /// The interest that the loans have accrued but not billed.
     pub(crate) accruals: Accruals,
 }
 
 impl ProductVersions {
-    /// The version in force.
+    /// Returns the current version.
     pub(crate) fn current(&self) -> &Product {
         self.versions.last().expect("a product on the shelf has a version")
     }
 
-    /// Whether a new version would put another funder in the place, and so the account, of one before.
+    /// Returns whether a new version would assign an existing funder's position, and therefore its account,
+    /// to a different funder.
     fn reassigns_funder(&self, product: &Product) -> bool {
         self.versions.iter().any(|version| {
             version.funders.iter().zip(&product.funders).any(|(before, after)| before.id != after.id)
@@ -91,60 +93,62 @@ impl ProductVersions {
     }
 }
 
-/// See the module's words.
+/// The loans of a book. See the module documentation.
 #[derive(Default)]
 pub struct Loans {
     pub(crate) products: BTreeMap<ProductId, ProductVersions>,
-    /// How the products are told in the ids of their control accounts.
+    /// The bits that identify each product in the ids of its control accounts.
     pub(crate) product_bits: BTreeSet<u64>,
-    /// Products that did not come into force because an account is open under the id of one of their control accounts.
-    /// At most as many as there are such accounts.
+    /// Products that were not activated because an account already exists with the id of one of their control
+    /// accounts. The set is bounded by the number of such accounts.
     pub(crate) blocked_products: BTreeSet<ProductId>,
     pub(crate) register: Register,
-    /// The bank's day; none before the first event.
+    /// The business date, or `None` before the first event.
     pub(crate) business_date: Option<Day>,
-    /// When each of the bank's days began.
+    /// The start time of each business day.
     pub(crate) days: BankDays,
-    /// The rules in force in the whole book: new loans are made under them.
+    /// The behaviour version of the whole book, which applies to new loans.
     pub(crate) behaviour: Behaviour,
 }
 
 impl Loans {
-    /// The bank's day.
+    /// Returns the business date.
     pub fn business_date(&self) -> Option<BusinessDate> {
         self.business_date.map(|day| BusinessDate::new(day.number()))
     }
 
-    /// When each of the bank's days began.
+    /// Returns the start times of the business days.
     pub fn days(&self) -> &BankDays {
         &self.days
     }
 
-    /// The day to ask lives as of: the business date, or before the first event the first day there is.
+    /// Returns the date as of which loans are evaluated: the business date, or the earliest possible date
+    /// before the first event.
     pub(crate) fn today(&self) -> Day {
         self.business_date.unwrap_or(Day::MIN)
     }
 
-    /// A product, in the version in force.
+    /// Returns the current version of a product.
     pub fn product(&self, id: ProductId) -> Option<&Product> {
         self.products.get(&id).map(ProductVersions::current)
     }
 
-    /// Whether an account is a control account of one of the products.
+    /// Returns whether an account is a control account of any product.
     #[inline]
     pub fn controls(&self, account: AccountId) -> bool {
         control_product_bits(account).is_some_and(|bits| self.product_bits.contains(&bits))
     }
 
-    /// Whether only the book itself moves an account: a control account, but for those that say how an outside party stands
-    /// with the bank. These, money settles that is posted at once.
+    /// Returns whether only the book itself may post to an account. This applies to all control accounts,
+    /// except that an external party's settlement account accepts immediately posted transfers.
     #[inline]
     pub(crate) fn is_closed_to_clients(&self, account: AccountId, is_reservation: bool) -> bool {
         let is_settled = || self.behaviour >= Behaviour::FIFTH && counterparty_control(account).is_some();
         self.controls(account) && (is_reservation || !is_settled())
     }
 
-    /// Notes what an outside party paid (negative) or was paid, if the account says how one stands with the bank.
+    /// Records a payment from (negative) or to an external party, if the account is such a party's settlement
+    /// account.
     pub(crate) fn record_settlement(&mut self, account: AccountId, paid: Money) {
         let Some((product, role)) = counterparty_control(account) else { return };
         let entry = self.products.iter_mut().find(|(id, _)| product_bits(**id) == product);
@@ -153,48 +157,48 @@ impl Loans {
         }
     }
 
-    /// The number of a product's version in force, from one.
+    /// Returns the number of a product's current version, starting at 1.
     pub fn product_version(&self, id: ProductId) -> Option<u32> {
         self.products.get(&id).and_then(|entry| u32::try_from(entry.versions.len()).ok())
     }
 
-    /// How many loans there are.
+    /// Returns the number of loans.
     pub fn len(&self) -> usize {
         self.register.len()
     }
 
-    /// Whether there are none.
+    /// Returns whether there are no loans.
     pub fn is_empty(&self) -> bool {
         self.register.len() == 0
     }
 
-    /// How many of the loans have no compact state, and are folded from their events each time.
+    /// Returns the number of loans that have no compact state and are folded from their events on each use.
     pub fn folded_count(&self) -> usize {
         self.register.folded.len()
     }
 
-    /// Whether there is a loan of that id.
+    /// Returns whether a loan with this id exists.
     pub fn holds(&self, id: LoanId) -> bool {
         self.register.slot_of(id).is_some()
     }
 
-    /// Whether an order of that id was taken for one of the loans.
+    /// Returns whether an operation with this id was applied to any of the loans.
     pub fn holds_event(&self, id: EventId) -> bool {
         let event = self.register.events.find(id).map(|event| self.register.events.record(event));
         event.is_some_and(|event| !self.register.record(event.loan).has_moved_away())
     }
 
-    /// A loan with its events.
+    /// Returns a loan with its events.
     pub fn loan(&self, id: LoanId, accounts: &Accounts) -> Option<Cow<'_, Loan>> {
         self.register.slot_of(id).map(|slot| self.loan_at(slot, accounts))
     }
 
-    /// All loans, in the order in which they were made.
+    /// Iterates over all loans in order of creation.
     pub fn iter<'a>(&'a self, accounts: &'a Accounts) -> impl Iterator<Item = Cow<'a, Loan>> {
         self.register.slots().map(|slot| self.loan_at(slot, accounts))
     }
 
-    /// The loans and lines of an account, drawn upon or not, in the order in which they were made. It looks at every record.
+    /// Returns an account's loans and credit lines, drawn or not, in order of creation. Scans every record.
     pub fn of_account(&self, account: AccountId, accounts: &Accounts) -> Vec<LoanId> {
         let Some(account) = accounts.slot_of(account) else { return Vec::new() };
         let records = self.register.slots().map(|slot| self.register.record(slot));
@@ -202,13 +206,13 @@ impl Loans {
         matching.map(|record| record.id).collect()
     }
 
-    /// Whose a loan is, or was before another shard had it.
+    /// Returns a loan's borrower account, even if the loan has moved to another shard.
     pub fn whose(&self, id: LoanId, accounts: &Accounts) -> Option<AccountId> {
         let slot = self.register.find(id, false).or_else(|| self.register.find(id, true))?;
         Some(accounts.get(self.register.record(slot).account).id)
     }
 
-    /// The loan in a slot, with its events.
+    /// Returns the loan in a slot, with its events.
     pub(crate) fn loan_at(&self, slot: LoanSlot, accounts: &Accounts) -> Cow<'_, Loan> {
         match self.register.folded.get(&slot) {
             Some(loan) => Cow::Borrowed(loan),
@@ -216,7 +220,8 @@ impl Loans {
         }
     }
 
-    /// A loan as its record, its agreement and its orders tell it; with its position, where it has a compact state.
+    /// Rebuilds a loan from its record, agreement and operations. Includes its position if it has a compact
+    /// state.
     pub(crate) fn rebuild_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Loan {
         let record = self.register.record(slot);
         let agreement = self.register.agreement(slot);
@@ -248,33 +253,34 @@ impl Loans {
         }
     }
 
-    /// A product in one of its versions.
+    /// Returns a specific version of a product.
     pub(crate) fn version(&self, product_id: ProductId, version: u32) -> &Product {
         let entry = self.products.get(&product_id).expect("a loan's product is on the shelf");
         let index = usize::try_from(version).unwrap_or(usize::MAX).saturating_sub(1);
         entry.versions.get(index).expect("a loan's version of its product is kept")
     }
 
-    /// The product a loan was made under, in its version.
+    /// Returns the product version under which a loan was originated.
     pub fn product_of(&self, loan: &Loan) -> &Product {
         self.version(loan.product_id, loan.product_version)
     }
 
-    /// An order that was taken, and when.
+    /// Returns an applied operation and its timestamp.
     pub fn order(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOrder, Timestamp)> {
         let event = self.register.events.find(id)?;
         Some((self.register.order_at(event, accounts), self.register.events.record(event).timestamp))
     }
 
-    /// The life of a loan as of the business date.
+    /// Computes a loan's state as of the business date.
     pub fn life<'a>(&self, loan: &'a Loan) -> LoanLifecycle<'a> {
         let state_of = LoanLifecycle::fold(&loan.contract, &loan.events, self.today());
         let state_of = state_of.expect("the events of a loan were folded before they were taken");
         LoanLifecycle { posting_behaviour: loan.behaviour, ..state_of }
     }
 
-    /// Fills in what an order leaves out: from the first time it was taken, else the loan from the event that it waives
-    /// or reverses, and the day from the business date (for a charge's due day, from the event's day).
+    /// Fills in the fields that an operation omits. A retry takes them from the original operation. Otherwise
+    /// the loan comes from the event being waived or reversed, the date from the business date, and a
+    /// charge's due date from the event's date.
     pub(crate) fn fill_defaults(&self, operation: &mut LoanOrder) {
         let find_event =
             |id: EventId| self.register.events.find(id).map(|event| self.register.events.record(event));
@@ -294,7 +300,7 @@ impl Loans {
         }
     }
 
-    /// Whether a product may come on the shelf, and what hinders it.
+    /// Checks whether a product can be registered, and returns the reason if not.
     pub(crate) fn plan_product(&self, product: &Product, accounts: &Accounts) -> ProductStatus {
         let entry = self.products.get(&product.id);
         let changes_ledger = entry.is_some_and(|entry| entry.current().ledger != product.ledger);
@@ -325,7 +331,7 @@ impl Loans {
         ProductStatus::Created
     }
 
-    /// Puts a product on the shelf, as its first version or a further one; `None` where a control account is missing.
+    /// Registers the first or a later version of a product. Returns `None` if a control account is missing.
     pub(crate) fn register_product(&mut self, product: &Product, accounts: &Accounts) -> Option<()> {
         let mut controls = [AccountSlot::ZERO; ROLES];
         for (slot, role) in controls.iter_mut().zip(Role::ALL) {
@@ -346,17 +352,18 @@ impl Loans {
         Some(())
     }
 
-    /// What a loan comes to as of a day, with given events, by the rules in force.
+    /// Evaluates a loan as of a date with the given events, under the current behaviour version.
     pub(crate) fn evaluate(&self, loan: &Loan, events: &[Event], as_of: Day) -> Result<LoanEvaluation, LoanStatus> {
         Self::evaluate_with(loan, self.product_of(loan), events, as_of, self.behaviour)
     }
 
-    /// What it came to when its position was posted last.
+    /// Evaluates a loan under the behaviour version with which its position was last posted.
     pub(crate) fn evaluate_as_posted(&self, loan: &Loan, as_of: Day) -> Result<LoanEvaluation, LoanStatus> {
         Self::evaluate_with(loan, self.product_of(loan), &loan.events, as_of, loan.behaviour)
     }
 
-    /// The loans of which funders bear a part change on the next day, where newer rules split them otherwise.
+    /// Schedules loans with funders for the next day-end, so that a newer behaviour version can reallocate
+    /// their shares.
     pub(crate) fn schedule_funder_reallocation(&mut self, accounts: &Accounts) {
         let Some(tomorrow) = self.business_date.and_then(|today| today.plus_days(1)) else { return };
         let has_funders = |loan: &Loan| !self.product_of(loan).funders.is_empty();
@@ -371,7 +378,7 @@ impl Loans {
         }
     }
 
-    /// The same for a loan that is not in the book yet, of a given product.
+    /// Evaluates a loan under a given product. The loan need not be in the book yet.
     pub(crate) fn evaluate_with(
         loan: &Loan,
         product: &Product,
@@ -392,8 +399,8 @@ impl Loans {
         })
     }
 
-    /// What a loan comes to after its last event. Where its schedule asks for subsidy again that it had left to its borrower's other
-    /// loans, it claims no more than they leave.
+    /// Evaluates a loan after its last event. If its schedule reclaims subsidy that it had released to the
+    /// borrower's other loans, the claim is limited to what those loans leave of the cap.
     pub(crate) fn evaluate_within_cap(
         &self,
         loan: &mut Loan,
@@ -412,15 +419,17 @@ impl Loans {
         }
     }
 
-    /// What a loan can hold of its borrower's cap: what it holds, and what is left.
+    /// Returns the most that a loan can use of its borrower's subsidy cap: its current use plus the unused
+    /// remainder.
     fn subsidy_available(&self, loan: &Loan, cap: Money) -> Money {
         let entry = self.products.get(&loan.product_id);
         let held = entry.and_then(|entry| entry.subsidies.get(&customer(loan.account_id)));
         loan.subsidy_held + (cap - held.copied().unwrap_or_default()).or_zero()
     }
 
-    /// What a loan may claim of its subsidy after a further draw or with another schedule, which is the last of its events: as much as
-    /// the plan then asks for, within what the borrower's cap has left. What it could claim before, it still can.
+    /// Returns the subsidy that a loan may claim after its last event, a further draw or a reschedule. This
+    /// is what the new plan requires, limited by the remainder of the borrower's cap, and never less than it
+    /// could claim before.
     pub(crate) fn subsidy_room(&self, loan: &Loan, product: &Product, on: Day) -> Result<Money, LoanStatus> {
         let allowance = loan.contract.subsidy_room;
         let Some(cap) = product.subsidy.and_then(|subsidy| subsidy.borrower_max) else { return Ok(allowance) };
@@ -431,7 +440,7 @@ impl Loans {
         Ok(planned.min(self.subsidy_available(loan, cap)).max(allowance))
     }
 
-    /// Notes by how much more, or less, a loan holds of its borrower's cap.
+    /// Records a change in a loan's use of its borrower's subsidy cap.
     pub(crate) fn hold_subsidy(&mut self, product_id: ProductId, account_id: AccountId, delta: Money) {
         if delta.is_zero() {
             return;
@@ -444,7 +453,7 @@ impl Loans {
         }
     }
 
-    /// Opens a record for the loan that an order makes.
+    /// Creates the record for the loan that an operation opens.
     pub(crate) fn open(&mut self, operation: &LoanOrder, accounts: &Accounts) -> LoanSlot {
         let opening = opening_of(operation);
         let account = accounts.slot_of(opening.account_id).expect("a plan knows the borrower's account");
@@ -454,14 +463,14 @@ impl Loans {
         self.open_with_agreement(operation, agreement, account)
     }
 
-    /// The same where the agreement is known.
+    /// Creates the record for a new loan whose agreement is already stored.
     pub(crate) fn open_with_agreement(&mut self, operation: &LoanOrder, agreement: u32, account: AccountSlot) -> LoanSlot {
         let record = LoanRecord::new(operation.loan_id, account, agreement);
         self.register.add(record, opening_of(operation).facts.into())
     }
 
-    /// Enters the new outlook of a loan that was folded: its position, its product's sums, its place in the calendar;
-    /// and that its compact state is back, where it is.
+    /// Stores the new evaluation of a folded loan: its position, its product's totals and its calendar entry.
+    /// Restores its compact state if possible.
     pub(crate) fn store_evaluation(
         &mut self,
         slot: LoanSlot,
@@ -490,7 +499,7 @@ impl Loans {
         self.update_totals(slot, &before, &change, accounts);
     }
 
-    /// Carries a loan's compact state on: the same for a loan that was not folded.
+    /// Stores the new compact state of a loan that was not folded, and updates the same totals.
     pub(crate) fn store_compact(
         &mut self,
         slot: LoanSlot,
@@ -508,7 +517,7 @@ impl Loans {
         self.update_totals(slot, &before, change, accounts);
     }
 
-    /// A loan earns otherwise than before.
+    /// Updates a product's accruals after a change in a loan's unbilled interest.
     fn update_accruals(&mut self, product_id: ProductId, before: &Unbilled, after: &Unbilled) {
         let entry = self.products.get_mut(&product_id).expect("a loan's product is on the shelf");
         entry.accruals.replace(before, after);
@@ -525,18 +534,18 @@ impl Loans {
         entry.borrowers = count.expect("a borrower who goes had come");
     }
 
-    /// Lets a loan change of itself no more, until the next event on it.
+    /// Removes a loan from the day-end calendar until its next event.
     pub(crate) fn unschedule(&mut self, slot: LoanSlot) {
         self.register.records.get_mut(to_usize(slot)).set_wakes_on(None);
     }
 
-    /// The first day on which a loan changes of itself.
+    /// Returns the first date on which any loan changes without an event.
     pub(crate) fn first_wake(&mut self) -> Option<Day> {
         let records = &self.register.records;
         self.register.calendar.first_day(|slot| records.get(to_usize(slot)).wakes_on())
     }
 
-    /// At most `room` loans that change of themselves on a day.
+    /// Takes the loans that change on a date without an event, up to the given limit.
     pub(crate) fn wake(&mut self, day: Day, limit: usize) -> Vec<LoanSlot> {
         let records = &self.register.records;
         self.register.calendar.take(day, limit, |slot| records.get(to_usize(slot)).wakes_on())
@@ -550,21 +559,21 @@ fn opening_of(operation: &LoanOrder) -> &Opening {
     opening
 }
 
-/// What a loan comes to.
+/// The result of evaluating a loan as of a date.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct LoanEvaluation {
     pub(crate) position: Position,
     pub(crate) exposure: Money,
     pub(crate) wakes_on: Option<Day>,
-    /// Its compact state, if it has come to nothing out of the ordinary.
+    /// The compact state, if the loan has remained ordinary.
     pub(crate) compact: Option<CompactState>,
-    /// What it earns before it is billed.
+    /// The unbilled interest.
     pub(crate) unbilled: Unbilled,
-    /// What it holds of its borrower's cap for the subsidy.
+    /// The part of the borrower's subsidy cap that the loan uses.
     pub(crate) subsidy_held: Money,
 }
 
-/// The event that an order makes, if it makes one.
+/// Returns the event that an operation produces, if any.
 pub(crate) fn event_kind(action: &LoanAction, amount: Money) -> Option<EventKind> {
     let day = |date: BusinessDate| Day::from_number(date.get());
     Some(match action {
@@ -587,7 +596,7 @@ pub(crate) fn event_kind(action: &LoanAction, amount: Money) -> Option<EventKind
     })
 }
 
-/// The event that a change of the schedule makes; `None` where it names nothing.
+/// Returns the event that a reschedule produces, or `None` if it specifies no change.
 fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
     let day = |date: BusinessDate| Day::from_number(date.get());
     let Reschedule { shift, rate, periods, first_due_on, period, is_reamortisation } = *change;

@@ -1,9 +1,10 @@
-//! Loans: what was agreed, what happened, and what follows from both.
+//! Loans: the agreed terms, the events, and the state derived from both.
 //!
-//! [`Life::fold`](life::Life::fold) is the definition: from a [`Contract`](contract::Contract) and its
-//! [`Event`](event::Event)s it gives every instalment as of a day. All else in the book (postings, classes, day-end)
-//! follows from lives and is tested against it. `compact` gives the same answers for ordinary loans, from a record of
-//! fixed size; `register` keeps loans and orders in pages.
+//! [`LoanLifecycle::fold`](life::Life::fold) is the reference definition. From a
+//! [`Contract`](contract::Contract) and its [`Event`](event::Event)s it computes every instalment as of a
+//! date. Everything else in the book (postings, classification, day-end) is derived from that state and
+//! tested against it. `compact` computes the same results for ordinary loans from a fixed-size record.
+//! `register` stores loans and operations in pages.
 
 mod accrual;
 pub mod allocation;
@@ -46,7 +47,7 @@ pub mod view;
 
 pub(crate) use register::{LoanCounts, LoanTables};
 
-// Names of earlier releases, for programs that use them.
+// Aliases from earlier releases, kept for compatibility.
 #[doc(hidden)]
 pub mod apply {
     pub use super::codes::{CONTROL_CODE, DAY_END_CODE, EVENT_CODE};

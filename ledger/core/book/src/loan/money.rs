@@ -1,15 +1,15 @@
-//! Money inside a loan: signed, in minor units, and split into the four components that borrowers owe.
+//! Money within a loan: signed, in minor units, and split into the four components that a borrower can owe.
 //!
-//! An [`Amount`] is never negative; a loan, however, needs differences (what a reversal takes back). [`Money`] is
-//! bounded by [`MONEY_MAX`] where it enters the book, far enough below the type's end that no sum over a loan, a
-//! product or a ledger can leave it. Its operators check nevertheless: an overflow is a bug, and stops.
+//! An [`Amount`] is never negative, but a loan needs differences, for example to undo an event. [`Money`] is
+//! limited to [`MONEY_MAX`] when it enters the book, which is low enough that no sum over a loan, a product
+//! or a ledger can overflow. The operators are checked nevertheless: an overflow is a bug and panics.
 
 use crate::quantity::Amount;
 use core::fmt;
 use core::iter::Sum;
 use core::ops::{Add, AddAssign, Index, IndexMut, Neg, Sub, SubAssign};
 
-/// The largest amount of one loan event, in minor units: a hundred times the world's yearly product in fen.
+/// The largest amount of one loan event, in minor units: a hundred times the annual world GDP in fen.
 pub const MONEY_MAX: u128 = 1_000_000_000_000_000_000;
 
 /// A signed amount in minor units.
@@ -17,56 +17,56 @@ pub const MONEY_MAX: u128 = 1_000_000_000_000_000_000;
 pub struct Money(i128);
 
 impl Money {
-    /// Nothing.
+    /// Zero.
     pub const ZERO: Self = Self(0);
 
-    /// So many minor units.
+    /// Creates an amount from minor units.
     pub const fn new(minor_units: i128) -> Self {
         Self(minor_units)
     }
 
-    /// The minor units.
+    /// Returns the amount in minor units.
     pub const fn get(self) -> i128 {
         self.0
     }
 
-    /// Minor units that no type's end is near, such as [`MONEY_MAX`].
+    /// Converts minor units that are far below the type's maximum, such as [`MONEY_MAX`].
     ///
     /// # Panics
-    /// Above 2^127 - 1.
+    /// Panics if the value exceeds 2^127 - 1.
     pub fn from_minor(minor_units: u128) -> Self {
         Self(i128::try_from(minor_units).expect("far below the type's end"))
     }
 
-    /// An amount of the books as money of a loan, or `None` above [`MONEY_MAX`].
+    /// Converts a ledger amount. Returns `None` if it exceeds [`MONEY_MAX`].
     pub fn from_amount(amount: Amount) -> Option<Self> {
         if amount.get() > MONEY_MAX { None } else { i128::try_from(amount.get()).ok().map(Self) }
     }
 
-    /// This sum as an amount of the books.
+    /// Converts to a ledger amount.
     ///
     /// # Panics
-    /// Where it is negative: the caller has turned debit and credit round.
+    /// Panics if the value is negative, which means that the caller swapped debit and credit.
     pub fn to_amount(self) -> Amount {
         Amount::new(u128::try_from(self.0).expect("an amount of the books is never negative"))
     }
 
-    /// Whether it is an amount that may enter the book: from nothing to [`MONEY_MAX`].
+    /// Returns whether the amount may enter the book, that is, lies between zero and [`MONEY_MAX`].
     pub const fn is_within_range(self) -> bool {
         self.0 >= 0 && self.0.unsigned_abs() <= MONEY_MAX
     }
 
-    /// Whether it is nothing.
+    /// Returns whether the amount is zero.
     pub const fn is_zero(self) -> bool {
         self.0 == 0
     }
 
-    /// Whether it is more than nothing.
+    /// Returns whether the amount is greater than zero.
     pub const fn is_positive(self) -> bool {
         self.0 > 0
     }
 
-    /// Itself, or nothing where it is negative.
+    /// Returns the amount, or zero if it is negative.
     #[must_use]
     pub fn or_zero(self) -> Self {
         self.max(Self::ZERO)
@@ -118,48 +118,48 @@ impl Sum for Money {
     }
 }
 
-/// What a borrower can owe.
+/// A component of a borrower's debt.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Component {
-    /// The money lent.
+    /// The amount lent.
     Principal,
-    /// Its price.
+    /// The interest on the principal.
     Interest,
-    /// For a service.
+    /// A service fee.
     Fee,
-    /// For being late.
+    /// A late payment penalty.
     Penalty,
 }
 
 impl Component {
-    /// All of them, in the order of the schedule's columns.
+    /// All components, in the order of the schedule's columns.
     pub const ALL: [Self; 4] = [Self::Principal, Self::Interest, Self::Fee, Self::Penalty];
 }
 
-/// An amount of each component.
+/// One amount per component.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Parts {
-    /// Of principal.
+    /// The principal.
     pub principal: Money,
-    /// Of interest.
+    /// The interest.
     pub interest: Money,
-    /// Of fees.
+    /// The fees.
     pub fees: Money,
-    /// Of penalties.
+    /// The penalties.
     pub penalties: Money,
 }
 
 impl Parts {
-    /// Nothing of any.
+    /// Zero in every component.
     pub const ZERO: Self =
         Self { principal: Money::ZERO, interest: Money::ZERO, fees: Money::ZERO, penalties: Money::ZERO };
 
-    /// All components together.
+    /// Returns the sum of all components.
     pub fn total(&self) -> Money {
         self.principal + self.interest + self.fees + self.penalties
     }
 
-    /// An amount of one component alone.
+    /// Creates a value with only one component set.
     #[must_use]
     pub fn of(component: Component, amount: Money) -> Self {
         let mut parts = Self::ZERO;

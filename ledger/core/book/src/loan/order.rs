@@ -1,4 +1,4 @@
-//! What a client asks of the loan side, one event at a time.
+//! Loan operations that clients submit, one per event.
 
 use super::allocation::InAdvance;
 use super::event::{ChargeKind, EventId};
@@ -7,126 +7,127 @@ use super::status::LoanStatus;
 use crate::quantity::{AccountId, Amount, BusinessDate};
 use fen_terms::{Percent, Period};
 
-/// Names a loan.
+/// The id of a loan.
 pub type LoanId = u128;
 
-/// In a repayment: whatever is due on its day. No loan comes near such an amount.
+/// A sentinel repayment amount that means everything due on the repayment date. It is far above any real loan
+/// amount.
 pub const DUE: Amount = Amount::new(u128::MAX - 1);
 
-/// What the bank knew when it said yes; kept with the loan, not read by the book but for the region.
+/// Origination data, recorded at approval. It is stored with the loan, but the book reads only the region.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Facts {
-    /// The credit decision.
+    /// The id of the credit decision.
     pub decision: u128,
-    /// The version of the model that made it.
+    /// The version of the model that made the decision.
     pub model_version: u32,
-    /// The score it gave.
+    /// The model's score.
     pub score: u32,
-    /// Where the borrower lives, in the bank's own numbering.
+    /// The borrower's region, in the bank's own numbering.
     pub region: u32,
     /// Whether this is the borrower's first loan with any bank.
     pub is_first_time_borrower: bool,
-    /// The collateral, in the bank's own register.
+    /// The id of the collateral in the bank's own register.
     pub collateral: u128,
 }
 
-/// The terms of a new loan or line.
+/// The terms of a new loan or credit line.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Opening {
     /// The product.
     pub product_id: ProductId,
-    /// The borrower's account: what is lent goes there.
+    /// The borrower's account, to which the loan is disbursed.
     pub account_id: AccountId,
-    /// The whole loan, a draw of it, or the line.
+    /// The amount of the whole loan, of one draw, or of the credit line.
     pub amount: Amount,
-    /// What the product leaves open.
+    /// The terms that the product does not fix.
     pub terms: SpecifiedTerms,
-    /// What is kept with the loan.
+    /// The origination data to store with the loan.
     pub facts: Facts,
 }
 
-/// One order.
+/// A loan operation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoanOrder {
-    /// Names the event; in one space with transfer ids, as its first transfer bears it.
+    /// The event id. It shares a namespace with transfer ids, because the event's first transfer uses it.
     pub id: EventId,
-    /// Which loan; may be zero in a waiver or a reversal, whose event tells.
+    /// The loan. May be zero in a waiver or reversal, where the referenced event identifies the loan.
     pub loan_id: LoanId,
-    /// The day it counts from; zero (1970-01-01) is the business date.
+    /// The effective date. Zero (1970-01-01) means the business date.
     pub effective_on: BusinessDate,
-    /// What is asked.
+    /// The requested action.
     pub act: LoanAction,
 }
 
-/// What is asked. Zero in an account means the loan's own account.
+/// The action of a loan operation. An account id of zero means the loan's own account.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LoanAction {
-    /// Opens a line that is drawn upon later.
+    /// Opens a credit line to be drawn later.
     OpenLine(Box<Opening>),
-    /// Pays out the loan, or a draw.
+    /// Disburses the loan or a draw.
     Disburse(Box<Opening>),
-    /// Takes a repayment from an account.
+    /// Collects a repayment from an account.
     Repay {
-        /// From where.
+        /// The account to debit.
         account_id: AccountId,
-        /// How much, or [`DUE`].
+        /// The amount, or [`DUE`].
         amount: Amount,
-        /// Where what is in advance goes, if not where the product says.
+        /// Overrides the product's rule for allocating amounts paid in advance.
         in_advance: Option<InAdvance>,
     },
-    /// Takes an early repayment from an account.
+    /// Collects a prepayment from an account.
     Prepay {
-        /// From where.
+        /// The account to debit.
         account_id: AccountId,
-        /// How much.
+        /// The amount.
         amount: Amount,
     },
     /// Charges a fee or a penalty.
     Charge {
-        /// Which.
+        /// The kind of charge.
         kind: ChargeKind,
-        /// How much.
+        /// The amount.
         amount: Amount,
-        /// From when it is owed.
+        /// The due date.
         due_on: BusinessDate,
     },
-    /// Forgives what is unpaid of a charge, or fees or penalties up to an amount.
+    /// Waives the unpaid part of a charge, or fees or penalties up to an amount.
     Waive {
-        /// The charge; zero where an amount is named instead.
+        /// The charge, or zero if an amount is specified instead.
         event_id: EventId,
-        /// What to forgive, whatever it was charged for.
+        /// The kind and amount to waive, regardless of the originating charge.
         forgive: Option<(ChargeKind, Amount)>,
     },
-    /// Takes an event back, as if it had never been.
+    /// Reverses an event, as if it had never occurred.
     Reverse {
-        /// The event.
+        /// The event to reverse.
         event_id: EventId,
     },
-    /// Gives a repayment back that its payer's bank has called back.
+    /// Returns a repayment that the payer's bank has recalled.
     Chargeback {
-        /// To where.
+        /// The account to credit.
         account_id: AccountId,
-        /// How much.
+        /// The amount.
         amount: Amount,
     },
-    /// Pays out an overpaid balance.
+    /// Refunds an overpaid balance.
     Refund {
-        /// To where.
+        /// The account to credit.
         account_id: AccountId,
-        /// How much.
+        /// The amount.
         amount: Amount,
     },
     /// Changes the schedule.
     Reschedule(Reschedule),
-    /// Gives the loan up as an asset.
+    /// Charges off the loan, so that it is no longer an asset.
     ChargeOff,
-    /// Gives up what is outstanding.
+    /// Writes off the outstanding balance.
     WriteOff,
-    /// Takes what comes back after the write-off.
+    /// Collects a recovery after a write-off.
     Recover {
-        /// From where.
+        /// The account to debit.
         account_id: AccountId,
-        /// How much.
+        /// The amount.
         amount: Amount,
     },
     /// Sells the loan.
@@ -136,27 +137,27 @@ pub enum LoanAction {
     },
 }
 
-/// What of a schedule changes: due days, the rate, or the number of instalments, exactly one of them. With a first due
-/// day, what is owed is spread anew over so many instalments from there on, at another rate and by another period if
-/// they are named; or what is past due is spread over the instalments to come.
+/// A change to exactly one of a schedule's due dates, rate or number of instalments. With a first due date,
+/// the balance is instead restructured into that number of instalments from that date, with a new rate and
+/// period if specified. Alternatively, the arrears are reamortised over the remaining instalments.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Reschedule {
-    /// A due day, and where it moves.
+    /// A due date and its new date.
     pub shift: Option<(BusinessDate, BusinessDate)>,
     /// A new rate.
     pub rate: Option<Percent>,
     /// A new number of instalments.
     pub periods: Option<u16>,
-    /// The first due day of what is spread anew.
+    /// The first due date of the restructured schedule.
     pub first_due_on: Option<BusinessDate>,
-    /// The distance between its due days, if it is not the loan's.
+    /// The interval between the new due dates, if it differs from the loan's.
     pub period: Option<Period>,
-    /// Whether what is past due is spread over the instalments to come.
+    /// Whether to spread the arrears over the remaining instalments.
     pub is_reamortisation: bool,
 }
 
 impl LoanAction {
-    /// The number under which the event's transfers are coded in the journal.
+    /// Returns the number that identifies the action in the codes of its transfers.
     pub const fn number(&self) -> u16 {
         match self {
             Self::OpenLine(_) => 1,
@@ -176,7 +177,7 @@ impl LoanAction {
         }
     }
 
-    /// What it asks to move, if it moves money or sets an amount.
+    /// Returns the requested amount, if the action moves money or sets an amount.
     pub const fn amount(&self) -> Option<Amount> {
         match self {
             Self::OpenLine(opening) | Self::Disburse(opening) => Some(opening.amount),
@@ -198,7 +199,7 @@ impl LoanAction {
         }
     }
 
-    /// The account it names, if any.
+    /// Returns the specified account, if any.
     pub const fn account(&self) -> Option<AccountId> {
         match self {
             Self::OpenLine(opening) | Self::Disburse(opening) => Some(opening.account_id),
@@ -219,8 +220,8 @@ impl LoanAction {
 }
 
 impl LoanOrder {
-    /// In what another order under the same id differs first, in the order of [`LoanStatus`]; `None` where they are the
-    /// same.
+    /// Returns the first difference from another operation with the same id, in the order of [`LoanStatus`],
+    /// or `None` if they are identical.
     pub fn first_difference(&self, other: &Self) -> Option<LoanStatus> {
         use LoanStatus as Status;
         if self.act.number() != other.act.number() {
@@ -239,7 +240,7 @@ impl LoanOrder {
 }
 
 impl LoanAction {
-    /// The event that a waiver or a reversal names; zero in a waiver that names none.
+    /// Returns the event that a waiver or reversal refers to. It is zero for a waiver by amount.
     pub const fn event(&self) -> Option<EventId> {
         match self {
             Self::Waive { event_id, .. } | Self::Reverse { event_id } => Some(*event_id),
@@ -258,7 +259,7 @@ impl LoanAction {
         }
     }
 
-    /// The product it names, if any.
+    /// Returns the specified product, if any.
     const fn product(&self) -> Option<ProductId> {
         match self {
             Self::OpenLine(opening) | Self::Disburse(opening) => Some(opening.product_id),
@@ -277,7 +278,8 @@ impl LoanAction {
         }
     }
 
-    /// In what two acts of one kind differ first, beside product, account and amount.
+    /// Returns the first difference between two actions of the same kind, other than product, account and
+    /// amount.
     fn action_difference(&self, other: &Self) -> Option<LoanStatus> {
         use LoanStatus as Status;
         if self == other {

@@ -1,7 +1,9 @@
-//! What a loan owes at the end of each day, as sums that are kept current while its instalments are reckoned anew.
+//! A loan's balance at the end of each day, as running sums that are maintained while its instalments are
+//! recalculated.
 //!
-//! [`Life::bearing_on`] and [`Life::stretches`] are the definition; each looks at every row. Reckoning a schedule asks
-//! for every instalment, and a repayment may do so for each row that it pays: with sums, a question costs a search.
+//! [`LoanLifecycle::accruing_balance_on`] and [`LoanLifecycle::intervals`] are the reference definitions, and
+//! each scans every row. Calculating a schedule needs one query per instalment, and a repayment may
+//! recalculate it for each row that it pays. With running sums, a query is only a binary search.
 
 use super::contract::InterestOn;
 use super::lifecycle::{LoanLifecycle, from_terms};
@@ -9,33 +11,34 @@ use super::money::Money;
 use super::row::Row;
 use fen_terms::Day;
 
-/// Loans of so few rows are held against the definition in builds that check themselves.
+/// The maximum number of rows for which debug builds check results against the reference definition.
 const ROWS_CHECKED_MAX: usize = 24;
 
-/// What is owed from day to day.
+/// An index of a loan's balance by day.
 pub(super) struct BalanceIndex {
     as_of: Option<Day>,
     interest_on: InterestOn,
-    /// The days on which what is owed or the rate changes, in order.
+    /// The days on which the balance or the rate changes, in order.
     changes: Vec<Day>,
-    /// What was really owed from each day on.
+    /// The actual balance from each day on.
     actual: Vec<(Day, Money)>,
-    /// What was drawn from each day on.
+    /// The cumulative amount drawn, by day.
     drawn: Vec<(Day, Money)>,
-    /// The due days, in order.
+    /// The due dates, in order.
     due: Vec<Day>,
-    /// The place of each row among the due days.
+    /// The position of each row among the due dates.
     positions: Vec<usize>,
-    /// The principal of each row that its due day takes away.
+    /// The scheduled principal of each row, which leaves the balance on its due date.
     scheduled: FenwickTree,
-    /// What of it was paid before.
+    /// The part of that principal that was paid in advance.
     paid_in_advance: FenwickTree,
-    /// Of each early settlement: its day, and the principal that bears nothing from then on.
+    /// For each early settlement, its date and the principal that accrues no interest from then on.
     settled: Vec<(Day, FenwickTree)>,
 }
 
 impl BalanceIndex {
-    /// What a loan owes: really, before `as_of`; from then on as planned, the overdue as if paid.
+    /// Builds the index. It uses actual balances before `as_of` and planned balances from then on, treating
+    /// overdue amounts as paid.
     pub(super) fn new(state: &LoanLifecycle<'_>, as_of: Option<Day>) -> Self {
         let mut changes: Vec<Day> = state.change_dates(as_of).collect();
         changes.sort_unstable();
@@ -68,7 +71,7 @@ impl BalanceIndex {
         }
     }
 
-    /// Takes in what has changed of a row's principal.
+    /// Updates the sums after a row's principal has changed.
     pub(super) fn update(&mut self, index: usize, row: &Row) {
         if let Some(position) = self.positions.get(index) {
             self.scheduled.set(*position, row.principal_scheduled());
@@ -76,7 +79,8 @@ impl BalanceIndex {
         }
     }
 
-    /// The days between which neither what is owed nor the rate changes: see [`Life::stretches`].
+    /// Returns the intervals in which neither the balance nor the rate changes. See
+    /// [`LoanLifecycle::intervals`].
     pub(super) fn intervals(&self, from: Day, to: Day) -> impl Iterator<Item = (Day, Day)> {
         let first = self.changes.partition_point(|day| *day <= from);
         let within = self.changes.iter().copied().skip(first).take_while(move |day| *day < to);
@@ -84,7 +88,8 @@ impl BalanceIndex {
         core::iter::once(from).chain(within).zip(ends)
     }
 
-    /// What bears ordinary interest at the end of a day: see [`Life::bearing_on`].
+    /// Returns the balance that accrues ordinary interest at the end of a day. See
+    /// [`LoanLifecycle::accruing_balance_on`].
     pub(super) fn interest_base_on(&self, state: &LoanLifecycle<'_>, day: Day) -> Money {
         let owed = if self.as_of.is_some_and(|as_of| day < as_of) {
             sum_as_of(&self.actual, day)
@@ -108,7 +113,8 @@ impl BalanceIndex {
         self.due.partition_point(|due_on| *due_on <= day)
     }
 
-    /// What was drawn, less what is due by a day, less what is gone of later rows.
+    /// Returns the amount drawn, less the principal due by a day, less the principal already repaid on later
+    /// rows.
     fn planned_on(&self, day: Day, repaid_of_later_rows: Money) -> Money {
         sum_as_of(&self.drawn, day) - self.scheduled.prefix_sum(self.due_by(day)) - repaid_of_later_rows
     }
@@ -119,18 +125,18 @@ impl BalanceIndex {
     }
 }
 
-/// The principal of a row that was paid, but for what was credited back.
+/// Returns the principal paid on a row, less any amount credited back.
 pub(super) fn paid_ahead(row: &Row) -> Money {
     row.principal_scheduled_paid() - row.credited_open()
 }
 
-/// The principal of a row that an early settlement took; the list is in the order of the rows' keys.
+/// Returns the principal of a row that an early settlement repaid. The list is sorted by row key.
 pub(super) fn settled(principal: &[(u32, Money)], key: u32) -> Money {
     let position = principal.binary_search_by_key(&key, |(key, _)| *key).ok();
     position.and_then(|position| principal.get(position)).map_or(Money::ZERO, |(_, principal)| *principal)
 }
 
-/// Amounts by day as their sum from each day on.
+/// Converts amounts by day into cumulative sums.
 fn cumulative(amounts: impl Iterator<Item = (Day, Money)>) -> Vec<(Day, Money)> {
     let mut sums: Vec<(Day, Money)> = amounts.collect();
     sums.sort_by_key(|(day, _)| *day);
@@ -147,10 +153,11 @@ fn sum_as_of(sums: &[(Day, Money)], day: Day) -> Money {
     end.checked_sub(1).and_then(|last| sums.get(last)).map_or(Money::ZERO, |(_, sum)| *sum)
 }
 
-/// Amounts in a row, whose first ones are added up and changed in steps of the logarithm of their count: a Fenwick tree.
+/// A Fenwick tree: a sequence of amounts with prefix sums and updates in logarithmic time.
 struct FenwickTree {
     amounts: Vec<Money>,
-    /// The `n`-th is the sum of as many amounts up to the `n`-th as the lowest bit of `n` says; the first stands unused.
+    /// Element `n` is the sum of the amounts that end at the `n`-th, as many as the lowest set bit of `n`.
+    /// Element 0 is unused.
     tree: Vec<Money>,
 }
 
@@ -181,7 +188,7 @@ impl FenwickTree {
         }
     }
 
-    /// The sum of the first so many.
+    /// Returns the sum of the first `count` amounts.
     fn prefix_sum(&self, count: usize) -> Money {
         let mut sum = Money::ZERO;
         let mut position = count;

@@ -1,4 +1,4 @@
-//! Repayments: spreading money over the rows by the allocation order, and prepayment.
+//! Repayments: allocation of money to schedule rows in the allocation order, and prepayment.
 
 use super::allocation::{Age, Direction, InAdvance};
 use super::contract::{InterestOn, Prepayment, SettlementDay};
@@ -9,7 +9,7 @@ use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
 use fen_terms::Day;
 
-/// Which rows and components money goes to in one go.
+/// The rows and components that one allocation pass pays.
 struct AllocationPass<'a> {
     on: Day,
     age: Age,
@@ -18,8 +18,9 @@ struct AllocationPass<'a> {
 }
 
 impl LoanLifecycle<'_> {
-    /// Repays, and gives back what is more than is owed. Who pays at least what settles the loan settles it, and pays no interest of days
-    /// to come; loans of earlier rules took that first.
+    /// Applies a repayment and returns the excess over the amount owed. A payment of at least the payoff
+    /// amount settles the loan and pays no future interest. Loans under earlier behaviour versions collected
+    /// that interest first.
     pub(super) fn repay(
         &mut self,
         amount: Money,
@@ -34,11 +35,12 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Whether money settles the loan before its time. Where nothing is to come, it is spread as any other.
+    /// Returns whether an amount settles the loan early. If no future instalments remain, it is allocated
+    /// like any other payment.
     fn is_settled_by(&self, amount: Money, on: Day) -> bool {
         let open = self.outstanding();
         let interest_paid: Money = self.rows.iter().map(|row| row.paid.interest).sum();
-        // What settles the loan is never less than this, and takes longer to tell.
+        // The payoff amount is never below this bound, and is more expensive to compute.
         if self.contract.behaviour < Behaviour::FIFTH || amount + interest_paid < open.principal {
             return false;
         }
@@ -48,7 +50,7 @@ impl LoanLifecycle<'_> {
         amount >= owed && (accrues_on_balance || owed < open.total())
     }
 
-    /// Pays what can be paid of the rows, in the product's order, and gives back the rest.
+    /// Pays as much of the rows as possible in the product's allocation order, and returns the remainder.
     pub(super) fn pay(
         &mut self,
         amount: Money,
@@ -79,8 +81,8 @@ impl LoanLifecycle<'_> {
         remaining
     }
 
-    /// Pays the components of the rows of one age, row after row, until the money or the rows are at an end. A row may
-    /// take nothing, where its interest has not begun to run: the next one is asked.
+    /// Pays the components of the rows of one age, row by row, until the money or the rows run out. A row
+    /// whose interest has not started to accrue may accept nothing, in which case the next row is tried.
     fn pay_pass(&mut self, amount: Money, pass: &AllocationPass<'_>, effect: &mut Effect) -> Money {
         let mut remaining = amount;
         let mut exhausted: Vec<u32> = Vec::new();
@@ -100,7 +102,8 @@ impl LoanLifecycle<'_> {
         remaining
     }
 
-    /// The rows that the next money of a pass goes to: one, or all alike where it is spread; none that was asked in vain.
+    /// Returns the rows that a pass pays next: one row, or all of them if the payment is spread. Excludes
+    /// rows that have already accepted nothing.
     fn rows_to_pay(&self, pass: &AllocationPass<'_>, exhausted: &[u32]) -> Vec<u32> {
         let owes = |row: &&Row| {
             let outstanding = row.outstanding();
@@ -118,7 +121,8 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Pays one component of rows in equal shares, rounded by the product's rule; the odd unit goes to the last.
+    /// Pays one component of several rows in equal shares, rounded by the product's rule. The last row gets
+    /// the rounding difference.
     fn pay_equally(
         &mut self,
         amount: Money,
@@ -148,7 +152,7 @@ impl LoanLifecycle<'_> {
         remaining
     }
 
-    /// Pays one component of one row, and lets the interest follow where it is reckoned on the balance.
+    /// Pays one component of one row, and recalculates interest if it accrues on the balance.
     fn pay_row(&mut self, key: u32, component: Component, limit: Money, on: Day) -> Money {
         let accrues_on_balance = self.contract.interest_on == InterestOn::Balance && !self.is_settled_early;
         if accrues_on_balance {
@@ -168,8 +172,8 @@ impl LoanLifecycle<'_> {
         paid
     }
 
-    /// Sets what an instalment that is paid before its due day owes if it is paid on this day: interest up to the
-    /// day, and principal for the rest of the instalment.
+    /// Bills an instalment that is paid before its due date: interest up to the payment date, and principal
+    /// for the rest of the instalment.
     fn bill_in_advance(&mut self, key: u32, component: Component, on: Day) {
         let Some(index) = self.rows.iter().position(|row| row.key == key) else { return };
         let Some(row) = self.rows.get(index) else { return };
@@ -198,14 +202,14 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// The principal that the schedule is still to bring back, beside what was credited.
+    /// Returns the principal that the schedule has yet to collect, excluding credited amounts.
     fn outstanding_principal(&self) -> Money {
         let credited: Money = self.rows.iter().map(|row| row.credited - row.credited_open()).sum();
         let settled: Money = self.rows.iter().map(|row| row.paid.principal + row.written_off.principal).sum();
         self.drawn() + credited - settled
     }
 
-    /// The interest of an instalment up to a day within or before its period, on what is really owed.
+    /// Returns an instalment's interest on the actual balance, up to a date within or before its period.
     pub(super) fn interest_to(&self, index: usize, on: Day) -> Money {
         let Some(row) = self.rows.get(index) else { return Money::ZERO };
         let until = match self.contract.settlement_day {
@@ -213,7 +217,7 @@ impl LoanLifecycle<'_> {
             SettlementDay::BearsInterest => on.plus_days(1).unwrap_or(on),
         };
         if on < row.from {
-            // A prepayment whose own day bears interest has moved the beginning to tomorrow.
+            // A prepayment whose own day accrues interest has moved the period's start to tomorrow.
             let is_moved = self.contract.behaviour >= Behaviour::FIFTH && self.current(on) == Some(index);
             let before = if is_moved { row.interest_settled + row.interest_carried } else { Money::ZERO };
             return before + self.interest_left_by_previous(index, on);
@@ -222,12 +226,13 @@ impl LoanLifecycle<'_> {
         exact.round(self.contract) + row.interest_carried
     }
 
-    /// The place of the instalment whose period a day lies in.
+    /// Returns the index of the instalment whose period contains a date.
     pub(super) fn current(&self, on: Day) -> Option<usize> {
         self.rows.iter().position(|row| row.kind == RowKind::Instalment && row.due_on > on)
     }
 
-    /// The interest up to a day that the instalment before did not take up, because it was paid earlier.
+    /// Returns the interest up to a date that the previous instalment did not include because it was paid
+    /// early.
     fn interest_left_by_previous(&self, index: usize, on: Day) -> Money {
         let Some(before) = self.instalments().take_while(|row_index| *row_index < index).last() else {
             return Money::ZERO;
@@ -236,13 +241,13 @@ impl LoanLifecycle<'_> {
         (self.interest_to(before, on) - row.due.interest).or_zero()
     }
 
-    /// What settles the loan on a day: what is due, interest to the day, all principal, all charges; less interest that was paid for days
-    /// to come.
+    /// Returns the payoff amount on a date: amounts due, interest to date, all principal and all charges,
+    /// less interest paid for future days.
     pub fn payoff(&self, on: Day) -> Money {
         self.owed_on_settlement(on).total() - self.overpaid - self.unearned_interest_paid(on)
     }
 
-    /// The same by component, without what was paid too much.
+    /// Returns the payoff amount by component, ignoring any overpayment.
     pub fn owed_today(&self, on: Day) -> Parts {
         let (mut owed, mut ahead) = (self.owed_on_settlement(on), self.unearned_interest_paid(on));
         for component in [Component::Interest, Component::Principal] {
@@ -257,8 +262,8 @@ impl LoanLifecycle<'_> {
         self.unearned_interest_by_row(on).into_iter().map(|(_, amount)| amount).sum()
     }
 
-    /// By the keys of instalments to come, what was paid of their interest and no day has borne when the loan is settled on a day. Loans of
-    /// earlier rules keep it.
+    /// Returns the interest that was paid on future instalments but has not accrued if the loan is settled on
+    /// a date, by row key. Loans under earlier behaviour versions do not refund it.
     fn unearned_interest_by_row(&self, on: Day) -> Vec<(u32, Money)> {
         if self.contract.behaviour < Behaviour::FIFTH || self.written_off_on.is_some() {
             return Vec::new();
@@ -287,8 +292,9 @@ impl LoanLifecycle<'_> {
         rows.filter(|(_, amount)| amount.is_positive()).collect()
     }
 
-    /// Where interest follows the balance nobody pays it for days to come. But an instalment may have paid that of an earlier one, which a further
-    /// draw has opened again and which has billed it too.
+    /// Returns interest that was paid twice. Interest on the balance is never paid for future days, but an
+    /// instalment may have paid that of an earlier one, which a further draw then reopened and which billed
+    /// it again.
     fn interest_paid_twice(&self, on: Day) -> Vec<(u32, Money)> {
         let Some(current) = self.current(on).filter(|_| self.outstanding().principal.is_positive()) else {
             return Vec::new();
@@ -303,13 +309,14 @@ impl LoanLifecycle<'_> {
         parts.filter(|(_, part)| part.is_positive()).collect()
     }
 
-    /// What was paid of the interest of an instalment, and of all behind it.
+    /// Returns the interest paid on an instalment and all later ones.
     fn interest_paid_from(&self, index: usize) -> Money {
         let rows = self.rows.iter().skip(index).filter(|row| row.kind == RowKind::Instalment);
         rows.map(|row| row.paid.interest).sum()
     }
 
-    /// What settles the loan by component, without what was paid too much: of interest, what its days have borne.
+    /// Returns the amount that settles the loan by component, ignoring any overpayment. Only accrued interest
+    /// is included.
     pub fn owed_on_settlement(&self, on: Day) -> Parts {
         if self.written_off_on.is_some() {
             return self.outstanding();
@@ -323,8 +330,9 @@ impl LoanLifecycle<'_> {
         dues.parts + after_dues.owed_at_current_balance(on)
     }
 
-    /// Whether the day of a settlement bears interest on less once what is due is paid: where interest follows the balance. Loans of
-    /// earlier rules are asked for interest on all of it.
+    /// Returns whether paying the amounts due first reduces the settlement day's interest, as it does when
+    /// interest accrues on the balance. Loans under earlier behaviour versions are charged on the full
+    /// balance.
     fn dues_reduce_interest(&self, on: Day) -> bool {
         let is_due = |row: &Row| row.age(on) != Age::InAdvance && row.outstanding().principal.is_positive();
         self.contract.behaviour >= Behaviour::FIFTH
@@ -349,24 +357,26 @@ impl LoanLifecycle<'_> {
         sum
     }
 
-    /// Interest of the period under way up to a day, less what of it was paid.
+    /// Returns the unpaid interest of the current period up to a date.
     pub fn accrued(&self, on: Day) -> Money {
         self.interest_to_date(on).1
     }
 
-    /// The instalment whose period a day lies in, and the interest it bears up to that day that is not paid yet.
+    /// Returns the instalment whose period contains a date, and its unpaid interest up to that date.
     fn interest_to_date(&self, on: Day) -> (Option<usize>, Money) {
         let Some(index) = self.current(on) else { return (None, Money::ZERO) };
         let Some(row) = self.rows.get(index) else { return (None, Money::ZERO) };
-        // Once it is paid in advance, the next instalments take the interest of its further days. Earlier rules asked for that again.
+        // Once an instalment is paid in advance, later instalments carry the interest for its remaining days.
+        // Earlier behaviour versions charged that interest again.
         let is_carried_forward =
             self.contract.interest_on == InterestOn::Balance && self.contract.behaviour >= Behaviour::FIFTH;
         let paid = if is_carried_forward { self.interest_paid_from(index) } else { row.paid.interest };
         (Some(index), (self.interest_to(index, on) - paid).or_zero())
     }
 
-    /// The instalment under way and what settling the loan on a day takes of its interest: that of its days, or where
-    /// the product says so that of the whole period, once it has begun to run.
+    /// Returns the current instalment and the interest that settlement on a date collects from it. This is
+    /// the interest to date or, if the product requires it, the interest for the whole period once that has
+    /// started.
     fn interest_of_settlement(&self, on: Day) -> (Option<usize>, Money) {
         let (current, to_date) = self.interest_to_date(on);
         let charges_full_period = self.contract.settlement_day == SettlementDay::BearsToNextDueDay;
@@ -376,8 +386,8 @@ impl LoanLifecycle<'_> {
         (current, for_period.unwrap_or(to_date))
     }
 
-    /// Repays early. What is due comes first; then, as the product says, the instalments in advance, or the whole
-    /// loan, or principal outside the schedule with the interest of the day.
+    /// Applies a prepayment. Amounts due are paid first. Depending on the product, the rest pays instalments
+    /// in advance, the whole loan, or unscheduled principal with interest to date.
     pub(super) fn prepay(
         &mut self,
         amount: Money,
@@ -414,8 +424,8 @@ impl LoanLifecycle<'_> {
         remaining
     }
 
-    /// Settles the loan with the interest of the day: what later instalments would have borne is never billed.
-    /// Where interest follows the balance, that comes of itself, unless it was fixed at the outset.
+    /// Settles the loan with interest to date. Interest on later instalments is never billed. This is
+    /// automatic when interest accrues on the balance, unless it was fixed at origination.
     fn settle(&mut self, mut amount: Money, on: Day, effect: &mut Effect) -> Money {
         if self.dues_reduce_interest(on) {
             amount = self.pay_amounts_due(amount, on, effect);
@@ -435,7 +445,7 @@ impl LoanLifecycle<'_> {
             }
         }
         let charges_to_date = self.contract.settlement_day != SettlementDay::BearsToNextDueDay;
-        // Loans of earlier rules go on bearing interest that was fixed.
+        // Loans under earlier behaviour versions continue to accrue fixed interest.
         let is_fixed = self.is_interest_fixed() && self.contract.behaviour >= Behaviour::FIFTH;
         if self.contract.interest_on == InterestOn::Balance && charges_to_date && !is_fixed {
             return self.pay(amount, on, InAdvance::NextInstalments, effect);
@@ -451,7 +461,7 @@ impl LoanLifecycle<'_> {
         self.pay(amount, on, InAdvance::NextInstalments, effect)
     }
 
-    /// Lets what is settled early bear nothing from a day on, so that only what is drawn later does.
+    /// Stops interest on the early-settled principal from a date, so that only later draws accrue.
     fn stop_interest_on_settled(&mut self, on: Day) {
         self.switch_bullet_to_daily();
         let is_fixed = self.is_interest_fixed();
@@ -474,15 +484,15 @@ impl LoanLifecycle<'_> {
         self.is_settled_early = true;
     }
 
-    /// Pays the interest of the day and principal, in a row of its own, and lets the schedule follow; what is left once
-    /// no principal is owed goes to what else is.
+    /// Pays interest to date and principal in a separate row, then adjusts the schedule. Any amount left
+    /// after the principal is repaid goes to other outstanding amounts.
     fn prepay_principal(&mut self, amount: Money, on: Day, effect: &mut Effect) -> Result<Money, LoanStatus> {
         let (Some(current), interest) = self.interest_to_date(on) else { return Ok(amount) };
         if !amount.is_positive() {
             return Ok(Money::ZERO);
         }
         let keeps_accrued = self.contract.behaviour >= Behaviour::FIFTH;
-        // What an earlier instalment has left to this one stays with it.
+        // Interest carried over from an earlier instalment stays with this one.
         let carried = self.rows.get(current).map_or(Money::ZERO, |row| row.interest_carried);
         let period_accrued = (self.interest_to(current, on) - carried).or_zero();
         let interest = if keeps_accrued { interest.min(period_accrued) } else { interest };
@@ -510,7 +520,8 @@ impl LoanLifecycle<'_> {
         {
             current.from = counts_from.min(current.due_on);
             if keeps_accrued {
-                // The instalment keeps what its days so far have borne and this row does not take: paid before, or not yet.
+                // The instalment keeps the interest accrued so far that this row does not take over, whether
+                // or not it has been paid.
                 current.interest_settled = period_accrued - row.due.interest;
             }
         }

@@ -1,8 +1,8 @@
-//! The loan book as the bank's management and its supervisor look at it: by class, stage, age and vintage.
+//! The loan portfolio for management and supervisory reporting, by class, stage, age and vintage.
 //!
-//! A portfolio is read from the records of all loans, a glance at each, and of those that have no compact state from
-//! their lives, as of the business date; nothing of it is kept but the count of borrowers. A loan that was sold or written
-//! off is counted apart: it is no asset of the bank any more.
+//! A portfolio is computed as of the business date from a brief read of each loan record, or from the full
+//! loan state if a loan has no compact state. Nothing is stored except the borrower count. Sold and
+//! written-off loans are counted separately, because they are no longer the bank's assets.
 
 use super::classes::Class;
 use super::compact::CompactSummary;
@@ -20,7 +20,7 @@ use fen_terms::Day;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-/// Days past due at which an ageing bucket ends; the last one is open.
+/// The ageing buckets, each with its maximum days past due. The last is open-ended.
 pub const AGEING: [(&str, u32); 8] = [
     ("current", 0),
     ("1-30", 30),
@@ -32,14 +32,14 @@ pub const AGEING: [(&str, u32); 8] = [
     ("over 360", u32::MAX),
 ];
 
-/// Some loans.
+/// The totals of a group of loans.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Slice {
-    /// How many.
+    /// The number of loans.
     pub loans: u64,
-    /// Their principal outstanding.
+    /// The outstanding principal.
     pub principal: Money,
-    /// What is provided for them.
+    /// The loss provision.
     pub provision: Money,
 }
 
@@ -54,48 +54,48 @@ impl Slice {
 /// The loans first drawn in one month.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Vintage {
-    /// How many.
+    /// The number of loans.
     pub loans: u64,
-    /// What was drawn of them, ever.
+    /// The total amount ever drawn.
     pub drawn: Money,
     /// The principal outstanding.
     pub principal: Money,
-    /// Of that, of loans thirty days past due or more.
+    /// The principal of loans that are at least 30 days past due.
     pub principal_past_due_30: Money,
-    /// Of that, of loans ninety days past due or more.
+    /// The principal of loans that are at least 90 days past due.
     pub principal_past_due_90: Money,
-    /// What was written off.
+    /// The principal written off.
     pub written_off: Money,
 }
 
 /// The loans of one product.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct ProductPortfolio {
-    /// Which product.
+    /// The product's id.
     pub product_id: ProductId,
-    /// Its currency.
+    /// The product's currency.
     pub ledger: LedgerCode,
-    /// Lines and approvals of which nothing was drawn yet.
+    /// The number of undrawn credit lines and approvals.
     pub approved: u64,
-    /// Loans on which something is owed to the bank.
+    /// The loans with an outstanding balance owed to the bank.
     pub open: Slice,
-    /// Who owes principal of it.
+    /// The number of borrowers with outstanding principal.
     pub borrowers: u64,
-    /// Loans that are paid.
+    /// The number of fully repaid loans.
     pub closed: u64,
-    /// Loans written or charged off, and what of the principal was given up.
+    /// The loans that were written off or charged off, with the principal lost.
     pub given_up: Slice,
-    /// What came back of those.
+    /// The amount recovered on those loans.
     pub recovered: Money,
     /// Loans sold, with their principal.
     pub sold: Slice,
-    /// Loans ever drawn.
+    /// The number of loans ever drawn.
     pub drawn_loans: u64,
-    /// What was drawn of them.
+    /// The total amount drawn on them.
     pub drawn: Money,
-    /// How many of them were their borrowers' first loan anywhere.
+    /// The number of those that were the borrower's first loan with any bank.
     pub first_time_loans: u64,
-    /// What was drawn of those.
+    /// The total amount drawn on first-time loans.
     pub first_time_drawn: Money,
     /// The open loans by class, in the order of [`Class::ALL`].
     pub classes: [Slice; 5],
@@ -103,26 +103,27 @@ pub struct ProductPortfolio {
     pub stages: [Slice; 3],
     /// The open loans by days past due, as in [`AGEING`].
     pub ageing: [Slice; 8],
-    /// Open loans whose interest is no income until paid.
+    /// The open loans in non-accrual, whose interest is not income until paid.
     pub non_accrual: Slice,
-    /// By year and month of the first draw.
+    /// The vintages, by year and month of the first draw.
     pub vintages: BTreeMap<(i32, u32), Vintage>,
-    /// What each funder has at stake (positive) or is owed (negative), in the order of the product's list.
+    /// Each funder's stake (positive) or the amount owed to it (negative), in the order of the product's
+    /// list.
     pub funders: Vec<(u128, Money)>,
-    /// Billed to who subsidises interest.
+    /// The amount billed to the interest subsidy provider.
     pub subsidy_billed: Money,
-    /// Billed to who makes good losses.
+    /// The amount billed to the loss compensation provider.
     pub compensation_billed: Money,
 }
 
 impl ProductPortfolio {
-    /// The principal of open loans in the classes that do not perform.
+    /// Returns the principal of open loans in the non-performing classes.
     pub fn non_performing(&self) -> Money {
         let classes = Class::ALL.iter().zip(&self.classes);
         classes.filter(|(class, _)| class.is_non_performing()).map(|(_, totals)| totals.principal).sum()
     }
 
-    /// What others have at stake, are owed or were billed.
+    /// Adds a loan's amounts for third parties: stakes, payables and billed amounts.
     fn add_third_parties(&mut self, control_position: &Position) {
         self.subsidy_billed += control_position[Role::SubsidyReceivable];
         self.compensation_billed += control_position[Role::CompensationReceivable];
@@ -182,35 +183,36 @@ impl ProductPortfolio {
     }
 }
 
-/// What a portfolio takes of a loan.
+/// The data that one loan contributes to a portfolio.
 struct PortfolioLoan {
     is_first_time_borrower: bool,
     first_drawn_on: Option<Day>,
     drawn: Money,
     principal: Money,
-    /// Where it stands in the control accounts, if others than the bank may have a part in it.
+    /// The loan's position in the control accounts, if third parties may have a share in it.
     control_position: Option<Position>,
     classification: Classification,
     provision: Money,
-    /// What of the principal was given up, if the loan was.
+    /// The principal lost, if the loan was written off or charged off.
     lost_principal: Option<Money>,
-    /// What came back since, the funders' shares included.
+    /// The amount recovered since then, including the funders' shares.
     recovered: Money,
     category: PortfolioState,
 }
 
-/// Where a loan that was not given up is counted.
+/// The category of a loan that was not written off or charged off.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum PortfolioState {
     Open,
     Closed,
     Sold,
-    /// It was a line whose opening was taken back.
+    /// A credit line whose opening was reversed.
     Cancelled,
 }
 
 impl Loans {
-    /// A loan as its portfolio sees it: from its record, or where it has no compact state, from its life.
+    /// Summarises a loan for the portfolio, from its record or, if it has no compact state, from its full
+    /// state.
     fn portfolio_entry(&self, slot: LoanSlot, accounts: &Accounts) -> PortfolioLoan {
         let is_first_time_borrower = Facts::from(*self.register.facts.get(to_usize(slot))).is_first_time_borrower;
         if let Some((compact, CompactSummary { status: classification, provision, is_closed })) =
@@ -237,7 +239,7 @@ impl Loans {
         } else if state.sold.is_some() {
             PortfolioState::Sold
         } else if !state.outstanding().total().is_positive() {
-            // What was paid too much is owed to the borrower, and no loan of his.
+            // An overpayment is owed to the borrower and does not keep the loan open.
             PortfolioState::Closed
         } else {
             PortfolioState::Open
@@ -258,7 +260,7 @@ impl Loans {
 }
 
 impl Loans {
-    /// What became of every loan that was drawn.
+    /// Iterates over the outcomes of all drawn loans.
     pub(crate) fn outcomes<'l>(&'l self, accounts: &'l Accounts) -> impl Iterator<Item = LoanOutcome> + 'l {
         let served = self.register.slots().filter(|slot| !self.register.record(*slot).has_moved_away());
         served.filter_map(|slot| {
@@ -275,16 +277,16 @@ impl Loans {
     }
 }
 
-/// What became of a loan, for who judges the decision behind it.
+/// The outcome of a loan, for evaluating the credit decision behind it.
 pub(crate) struct LoanOutcome {
     pub(crate) decision: u128,
     pub(crate) is_first_time_borrower: bool,
     pub(crate) drawn: Money,
-    /// What of it is bad, if it is.
+    /// The defaulted principal, if any.
     pub(crate) defaulted: Option<Money>,
 }
 
-/// What of the principal was given up, if the loan was.
+/// Returns the principal lost, if the loan was written off or charged off.
 fn lost_principal(state: &LoanLifecycle<'_>) -> Option<Money> {
     let charged_off = state.charged_off.as_ref().map(|snapshot| snapshot.outstanding.principal);
     let written_off =
@@ -292,24 +294,25 @@ fn lost_principal(state: &LoanLifecycle<'_>) -> Option<Money> {
     charged_off.or(written_off)
 }
 
-/// What came back of a loan since it was given up.
+/// Returns the amount recovered since the loan was written off or charged off.
 fn recovered(state: &LoanLifecycle<'_>) -> Money {
     let paid: Money = state.rows.iter().map(|row| row.paid.total()).sum();
     let since = state.charged_off.as_ref().map_or(Money::ZERO, |snapshot| paid - snapshot.paid.total());
     state.recovered + since
 }
 
-/// Every product with its loans, as of the business date.
+/// The portfolios of all products, as of the business date.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Portfolio {
-    /// The day; none before the first event.
+    /// The business date, or `None` before the first event.
     pub as_of: Option<BusinessDate>,
-    /// By product id.
+    /// The portfolios, ordered by product id.
     pub products: Vec<ProductPortfolio>,
 }
 
 impl Loans {
-    /// The loan book as it stands. Reads every loan's record, and folds those that have no compact state.
+    /// Computes the current portfolio. Reads every loan's record and folds the loans that have no compact
+    /// state.
     pub(crate) fn portfolio(&self, accounts: &Accounts) -> Portfolio {
         let mut products: BTreeMap<ProductId, ProductPortfolio> = BTreeMap::new();
         for (id, versions) in &self.products {
@@ -327,8 +330,9 @@ impl Loans {
         }
         Portfolio { as_of: self.business_date(), products: products.into_values().collect() }
     }
-    /// Loans that somebody should look at, the latest payers first, and `most` at most: what is past due, and what counts as no sound loan
-    /// for another reason, such as a restructured one that is watched. Reads every loan's record, as a portfolio does.
+    /// Returns the watch list up to the given length, most days past due first. It contains loans that are
+    /// past due or are classified below normal for another reason, such as restructured loans under
+    /// observation. Like a portfolio, it reads every loan's record.
     pub fn to_watch(&self, accounts: &Accounts, limit: usize) -> Vec<LoanId> {
         let mut found = Vec::new();
         for slot in self.register.slots().filter(|slot| !self.register.record(*slot).has_moved_away()) {

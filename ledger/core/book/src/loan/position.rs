@@ -1,8 +1,8 @@
-//! What one loan comes to in its product's control accounts, as of a day: a function of its life.
+//! A loan's position in its product's control accounts as of a date, derived from its state.
 //!
-//! Interest is recognised when its row falls due, or when it is paid before; charges when they are charged. In
-//! non-accrual, what of both is unpaid is held in suspense instead of income. After a charge-off or a write-off nothing
-//! is recognised any more, and what still comes in is recovery.
+//! Interest is recognised when its row falls due or when it is paid earlier, and charges when they are
+//! levied. In non-accrual, the unpaid part of both is held in suspense instead of income. After a charge-off
+//! or write-off nothing further is recognised, and any receipts are recoveries.
 
 use super::accrual;
 use super::classes::{Class, Watch};
@@ -15,7 +15,7 @@ use super::share::{self, split};
 use crate::behaviour::Behaviour;
 use fen_terms::Day;
 
-/// How a loan stands.
+/// The credit classification of a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Classification {
     /// Days past due of the oldest unpaid row.
@@ -24,11 +24,11 @@ pub struct Classification {
     pub class: Class,
     /// The stage, 1 to 3.
     pub stage: u8,
-    /// Whether its interest is no income until paid.
+    /// Whether the loan is in non-accrual, so that its interest is not income until paid.
     pub is_non_accrual: bool,
 }
 
-/// How a loan stands as of a day.
+/// Classifies a loan as of a date.
 pub fn classify(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Classification {
     let days = state.days_past_due(as_of);
     let (class, stage) = (product.classes.class(days), product.classes.stage(days));
@@ -41,7 +41,8 @@ pub fn classify(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Cla
     }
 }
 
-/// The soundest that a loan may count as: while it is watched, no sounder than the product says and than it was before.
+/// Returns the best class and stage that a loan may have. While it is on watch, it can be no better than the
+/// product allows or than it was before.
 fn watch_floor(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> (Class, u8) {
     let is_watched = watch_ends(state, product).is_some_and(|end| as_of < end);
     let Some(watched) = state.watched.filter(|_| is_watched) else { return (Class::Normal, 1) };
@@ -50,11 +51,12 @@ fn watch_floor(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> (Cla
     (class.max(classes.class(days)), stage.max(classes.stage(days)))
 }
 
-/// The first day on which a loan is watched no more, if nothing falls past due until then. A watch begins with the first
-/// repayment date after the loan was spread anew, or was late again, and lasts at least to the end of the second.
+/// Returns the first day after a loan's watch period, provided that nothing becomes past due before then. The
+/// period starts on the first repayment date after the loan was restructured or was late again, and lasts at
+/// least through the second.
 pub fn watch_ends(state: &LoanLifecycle<'_>, product: &Product) -> Option<Day> {
     let months = i32::from(product.watch.unwrap_or_default().months);
-    // What is all paid back needs no watching.
+    // A fully repaid loan is not on watch.
     let watched = state.watched.filter(|_| state.outstanding().principal.is_positive())?;
     if state.posting_behaviour < Behaviour::FIFTH || months == 0 {
         return watched.since.plus_months(months);
@@ -66,7 +68,7 @@ pub fn watch_ends(state: &LoanLifecycle<'_>, product: &Product) -> Option<Day> {
     first.plus_months(months).max(after_second)
 }
 
-/// What was recognised of a row's interest, and what of that is unpaid, forgiven and written off.
+/// The recognised interest of a row, and the parts of it that are unpaid, waived and written off.
 pub(super) struct Recognised {
     pub(super) earned: Money,
     pub(super) unpaid: Money,
@@ -89,7 +91,7 @@ pub(super) fn recognised(row: &Row, until: Day) -> Recognised {
     }
 }
 
-/// What was earned of a loan by a day: interest billed or paid, fees and penalties charged.
+/// Returns a loan's income up to a date: interest billed or paid, and fees and penalties charged.
 pub(super) fn earned(state: &LoanLifecycle<'_>, until: Day) -> Parts {
     let interest = state.rows.iter().map(|row| recognised(row, until).earned).sum();
     let due: Parts = state.rows.iter().map(|row| row.due).sum();
@@ -109,12 +111,12 @@ fn fees_deferred(state: &LoanLifecycle<'_>, until: Day) -> (Money, Money) {
         .fold((Money::ZERO, Money::ZERO), |sum, row| (sum.0 + row.0, sum.1 + row.1))
 }
 
-/// What the subsidising party is billed for the interest of rows due by a day.
+/// Returns the amount billed to the subsidy provider for the interest of rows due by a date.
 pub(super) fn subsidised(state: &LoanLifecycle<'_>, until: Day) -> Money {
     state.rows.iter().filter(|row| row.due_on <= until).map(|row| row.subsidised).sum()
 }
 
-/// The position of a loan.
+/// Computes the position of a loan.
 pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Position {
     let mut position = match &state.charged_off {
         Some(snapshot) => charged_off(state, snapshot),
@@ -124,7 +126,7 @@ pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Pos
     position[Role::Recovery] -= state.recovered;
     compensate(&mut position, product);
     if product.funders.is_empty() {
-        // All of it is the bank's.
+        // The bank holds the entire loan.
     } else if state.posting_behaviour >= Behaviour::FIFTH {
         share::share_with_funders(&mut position, state, product, as_of);
     } else {
@@ -160,7 +162,7 @@ fn on_balance_sheet(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) ->
     position[Role::WrittenOff] =
         sum(|row| row.written_off) + written_off.principal + written_off.fees + written_off.penalties
             - deferred.1;
-    // The buyer of a loan owes what the borrower does: nothing of it is in doubt any more.
+    // The buyer of a loan owes the borrower's full debt, so none of it is doubtful any more.
     let is_paid_for = state.sold.is_some() && state.posting_behaviour >= Behaviour::FIFTH;
     if classify(state, product, as_of).is_non_accrual && !is_paid_for {
         let (interest, penalties) = (position[Role::InterestReceivable], position[Role::PenaltyReceivable]);
@@ -171,7 +173,8 @@ fn on_balance_sheet(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) ->
     position
 }
 
-/// A loan that is no asset any more: what was outstanding is an expense, what came in since is recovery.
+/// Computes the position of a charged-off loan. The outstanding amount is an expense, and later receipts are
+/// recoveries.
 fn charged_off(state: &LoanLifecycle<'_>, snapshot: &ChargedOff) -> Position {
     let ChargedOff { on, outstanding, paid, credited } = snapshot;
     let subsidy = subsidised(state, *on);
@@ -187,7 +190,7 @@ fn charged_off(state: &LoanLifecycle<'_>, snapshot: &ChargedOff) -> Position {
     position
 }
 
-/// Bills the compensating party its share of what was lost and has not come back.
+/// Bills the compensation provider for its share of the unrecovered loss.
 fn compensate(position: &mut Position, product: &Product) {
     let Some(compensation) = &product.compensation else { return };
     let billed = compensation.of(position[Role::WrittenOff] + position[Role::Recovery]);
@@ -195,7 +198,8 @@ fn compensate(position: &mut Position, product: &Product) {
     position[Role::WrittenOff] -= billed;
 }
 
-/// As before the fifth rules: each funder bears its part of all that was written off, interest that nobody paid among it.
+/// Allocates to funders as before behaviour version 5: each funder takes its share of everything written off,
+/// including unpaid interest.
 fn share_pro_rata_legacy(position: &mut Position, state: &LoanLifecycle<'_>, product: &Product) {
     let paid: Money = state.rows.iter().map(|row| row.paid.interest).sum();
     let until = state.charged_off.as_ref().map(|snapshot| snapshot.on);
@@ -218,7 +222,8 @@ fn share_pro_rata_legacy(position: &mut Position, state: &LoanLifecycle<'_>, pro
     }
 }
 
-/// The buyer bears what was an asset, interest of the days before the sale among it, and has what was earned since.
+/// Transfers a sold loan's assets to the buyer, including interest accrued before the sale. The buyer also
+/// receives the income earned since.
 fn transfer_to_buyer(position: &mut Position, state: &LoanLifecycle<'_>, (billed, accrued): (Parts, Money), as_of: Day) {
     for role in [Role::Principal, Role::InterestReceivable, Role::FeeReceivable, Role::PenaltyReceivable] {
         let amount = position[role];
@@ -243,7 +248,7 @@ fn apply_provision(position: &mut Position, product: &Product, class: Class) {
     position[Role::Provision] = -provision;
 }
 
-/// The next day, after `as_of`, on which the position changes without an event.
+/// Returns the next date after `as_of` on which the position changes without an event.
 pub fn next_change(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Option<Day> {
     let open = state.rows.iter().filter(|row| !row.is_settled());
     let billed = state.rows.iter().filter(|row| row.due_on > as_of).map(|row| row.due_on);
@@ -261,7 +266,7 @@ pub fn next_change(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> 
         let days = since.days_until(as_of).max(0).unsigned_abs();
         since.plus_days(i64::from(product.classes.next_threshold(days)?))
     });
-    // A watch does not end while anything is past due.
+    // A watch period does not end while anything is past due.
     let watched = watch_ends(state, product).filter(|_| overdue.is_none());
     if state.written_off_on.is_some() {
         return None;

@@ -1,7 +1,8 @@
-//! A product: the terms and rules that its loans share, as data.
+//! A loan product: the terms and rules shared by its loans, as data.
 //!
-//! A term that the product states holds for every loan; what it leaves open, each loan states for itself, within the
-//! product's bands. Changing a product gives it a new version; loans keep the contract they were made under.
+//! A term that the product specifies applies to every loan. Each loan specifies the remaining terms itself,
+//! within the product's bands. Changing a product creates a new version, and existing loans keep their
+//! original contract.
 
 use super::allocation::{Allocation, InAdvance};
 use super::classes::{Classes, Watch};
@@ -19,57 +20,57 @@ use fen_terms::{
 };
 use std::sync::Arc;
 
-/// Names a product.
+/// The id of a product.
 pub type ProductId = u128;
 
-/// The most products of a bank.
+/// The maximum number of products in a bank.
 pub const PRODUCTS_MAX: usize = 1 << 16;
 
-/// The most funders of a product, the bank not counted.
+/// The maximum number of funders of a product, excluding the bank.
 pub const FUNDERS_MAX: usize = 8;
 
-/// The most regions of a product.
+/// The maximum number of regions of a product.
 pub const REGIONS_MAX: usize = 1_024;
 
-/// Terms as one side states them; `None` leaves a term open.
+/// The terms specified by a product or by a loan. `None` leaves a term unspecified.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct SpecifiedTerms {
-    /// The rate.
+    /// The interest rate.
     pub rate: Option<Rate>,
-    /// How many instalments.
+    /// The number of instalments.
     pub periods: Option<u16>,
-    /// The distance between due days.
+    /// The interval between due dates.
     pub period: Option<Period>,
-    /// The first due day, and from then on the anchor.
+    /// The first due date, which also anchors the later ones.
     pub first_due_on: Option<Day>,
-    /// The due days, one by one, instead of a count.
+    /// An explicit list of due dates, instead of a count.
     pub due_dates: Option<Vec<Day>>,
-    /// How principal comes back; equal instalments unless stated.
+    /// How principal is repaid. Defaults to equal instalments.
     pub amortisation: Option<Amortisation>,
-    /// What interest is reckoned on; the declining balance unless stated.
+    /// The balance on which interest is calculated. Defaults to the declining balance.
     pub interest: Option<InterestMethod>,
-    /// By the day, unless stated.
+    /// How interest accrues. Defaults to daily.
     pub accrual: Option<Accrual>,
-    /// Actual days over 365, unless stated.
+    /// The day count convention. Defaults to Actual/365.
     pub day_count: Option<DayCount>,
-    /// To the minor unit, half to even, unless stated.
+    /// The rounding rule. Defaults to half to even, to the minor unit.
     pub rounding: Option<Rounding>,
-    /// None, unless stated.
+    /// The down payment. Defaults to none.
     pub down_payment: Option<Percent>,
-    /// What is financed, unless stated.
+    /// The base for flat interest. Defaults to the amount financed.
     pub flat_base: Option<FlatBase>,
-    /// None, unless stated.
+    /// The grace periods. Defaults to none.
     pub grace: Option<Grace>,
-    /// Over the remaining term, unless stated.
+    /// How later draws are repaid. Defaults to over the remaining term.
     pub later_draws: Option<LaterDraws>,
 }
 
-/// From and to, both inclusive; `None` is no bound.
+/// An inclusive range. `None` means unbounded.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Band<T> {
-    /// At least.
+    /// The lower bound.
     pub min: Option<T>,
-    /// At most.
+    /// The upper bound.
     pub max: Option<T>,
 }
 
@@ -80,114 +81,115 @@ impl<T> Default for Band<T> {
 }
 
 impl<T: PartialOrd + Copy> Band<T> {
-    /// Whether a value lies below the band.
+    /// Returns whether a value is below the band.
     pub fn is_below(&self, value: T) -> bool {
         self.min.is_some_and(|min| value < min)
     }
 
-    /// Whether a value lies above the band.
+    /// Returns whether a value is above the band.
     pub fn is_above(&self, value: T) -> bool {
         self.max.is_some_and(|max| value > max)
     }
 
-    /// Whether nothing can lie in the band.
+    /// Returns whether the band contains no values.
     pub fn is_empty(&self) -> bool {
         matches!((self.min, self.max), (Some(min), Some(max)) if min > max)
     }
 }
 
-/// What a regulator or the bank's risk department allows, enforced at the moment of disbursement.
+/// Limits set by a regulator or the bank's risk department, enforced at disbursement.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// Borrowers with an open loan of the product, at most.
+    /// The maximum number of borrowers with an open loan of the product.
     pub borrowers: Option<u32>,
-    /// Outstanding principal of the product, at most.
+    /// The maximum outstanding principal of the product.
     pub exposure: Option<Money>,
-    /// Outstanding principal of the product per borrower, at most.
+    /// The maximum outstanding principal of the product per borrower.
     pub exposure_per_borrower: Option<Money>,
-    /// The regions served; empty is everywhere.
+    /// The regions served. Empty means all regions.
     pub regions: Vec<u32>,
-    /// The last day on which it is lent.
+    /// The last day on which loans are disbursed.
     pub ends_on: Option<Day>,
 }
 
-/// Who lends beside the bank, and how much of every loan.
+/// A co-lender and its share of every loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Funder {
-    /// The client's own name of the funder.
+    /// The client-assigned id of the funder.
     pub id: u128,
-    /// The share of principal and interest, in per cent.
+    /// The share of principal and interest, in percent.
     pub share: Percent,
 }
 
-/// A product.
+/// A loan product.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Product {
-    /// Who it is.
+    /// The product id.
     pub id: ProductId,
-    /// The currency: the ISO 4217 number.
+    /// The ISO 4217 numeric currency code.
     pub ledger: LedgerCode,
-    /// The terms that it states.
+    /// The terms that the product specifies.
     pub terms: SpecifiedTerms,
-    /// How large a loan may be, all draws together.
+    /// The allowed loan amount, over all draws.
     pub amount: Band<Money>,
-    /// How many instalments a loan may have.
+    /// The allowed number of instalments.
     pub periods: Band<u16>,
-    /// Which rates a loan may bear, in per cent for what `rate_per` says.
+    /// The allowed interest rates, in percent per the period given by `rate_per`.
     pub rate: Band<Percent>,
-    /// Whether `rate` is by the year or by the day. `None`, as in products of the first release, compares it with the
-    /// bare figure of a loan's rate, whatever that is stated for.
+    /// Whether `rate` is annual or daily. With `None`, as in products of the first release, the band is
+    /// compared with a loan's numeric rate regardless of its basis.
     pub rate_per: Option<RateBasis>,
-    /// Where repayments go.
+    /// How repayments are allocated.
     pub allocation: Allocation,
-    /// Where repayments in advance go.
+    /// How advance repayments are allocated.
     pub in_advance: InAdvance,
-    /// What an early repayment does.
+    /// The effect of an early repayment.
     pub prepayment: Prepayment,
-    /// What interest is reckoned on.
+    /// The basis on which interest is calculated.
     pub interest_on: InterestOn,
-    /// Whether the settlement day bears interest.
+    /// Whether interest accrues on the settlement day.
     pub settlement_day: SettlementDay,
-    /// How a draw's down payment comes in.
+    /// How a draw's down payment is collected.
     pub down_payment_from: DownPaymentFrom,
-    /// Interest on overdue principal, as a multiple of the rate; `None` charges none.
+    /// The interest on overdue principal, as a multiple of the rate. `None` charges none.
     pub penalty_multiple: Option<Percent>,
-    /// Whether day-end collects from the borrower's account what is due.
+    /// Whether day-end collects amounts due from the borrower's account.
     pub collects: bool,
-    /// Whether a collection, by day-end or by a payment file, takes all it asks for or nothing.
+    /// Whether a collection, by day-end or by a payment file, takes the full requested amount or nothing.
     pub collects_in_full: bool,
-    /// How overdue loans are classed and provided for.
+    /// How overdue loans are classified and provisioned.
     pub classes: Classes,
-    /// Limits.
+    /// The lending limits.
     pub limits: Limits,
-    /// Who lends beside the bank.
+    /// The bank's co-lenders.
     pub funders: Vec<Funder>,
-    /// The stop switch: no new money while it is on.
+    /// The stop switch, which blocks new lending while it is on.
     pub is_stopped: bool,
-    /// What is charged of itself.
+    /// The fees that are charged automatically.
     pub fees: Fees,
-    /// How due days avoid days off, if they do.
+    /// How due dates are rolled off non-business days, if at all.
     pub holidays: Option<Arc<Holidays>>,
-    /// How often a loan may be drawn upon; `None` is no bound but that of schedules.
+    /// The maximum number of draws on a loan. With `None`, only the limit of schedules applies.
     pub draws_max: Option<u16>,
-    /// Whether what is repaid of a line can be drawn again.
+    /// Whether repaid amounts of a credit line can be drawn again.
     pub line: LineKind,
-    /// So many days past due, day-end writes a loan off.
+    /// The number of days past due at which day-end writes a loan off.
     pub write_off_days: Option<u16>,
-    /// Who bears a part of the interest.
+    /// A subsidy by which a third party pays part of the interest.
     pub subsidy: Option<Subsidy>,
-    /// Who makes good a part of the loss.
+    /// A guarantee by which a third party compensates part of a loss.
     pub compensation: Option<Compensation>,
-    /// How a loan is classed that was spread anew; [`Watch::default`] unless stated. Loans of the first rules know no watch.
+    /// How a restructured loan is classified. Defaults to [`Watch::default`]. Loans under the first behaviour
+    /// version have no watch period.
     pub watch: Option<Watch>,
 }
 
 named! {
-    /// Whether what is repaid of a line can be drawn again.
+    /// Whether repaid amounts of a credit line can be drawn again.
     LineKind [2] {
-        /// It can.
+        /// Repaid amounts can be drawn again.
         Revolving, "revolving";
-        /// All draws together stay within the line.
+        /// The total of all draws is limited to the line.
         ClosedEnd, "closed_end";
     }
 }
@@ -197,9 +199,10 @@ pub(super) fn exceeds(a: Percent, b: Percent) -> bool {
     exceeds_by_days((a, 1), (b, 1))
 }
 
-/// Compares two percentages exactly, each taken so many times: a rate a day as often as a year has days.
+/// Compares two percentages exactly, each with a multiplier, such as the days in a year for a daily rate.
 fn exceeds_by_days((a, a_days): (Percent, u64), (b, b_days): (Percent, u64)) -> bool {
-    // A percentage is below 10^19 over at most 10^15: even times the days of a year that stays within 128 bits.
+    // A percentage has a numerator below 10^19 and a denominator of at most 10^15. The product fits in 128
+    // bits even when multiplied by the days in a year.
     let product = |a: u64, b: u64, days: u64| {
         u128::from(a).saturating_mul(u128::from(b)).saturating_mul(u128::from(days))
     };
@@ -207,7 +210,8 @@ fn exceeds_by_days((a, a_days): (Percent, u64), (b, b_days): (Percent, u64)) -> 
 }
 
 impl SpecifiedTerms {
-    /// The first rules that know all that is stated: a cluster of mixed releases takes no more than its oldest member reads.
+    /// Returns the earliest behaviour version that supports all specified terms. A mixed-release cluster
+    /// accepts only what its oldest replica can read.
     pub fn needs(&self) -> Behaviour {
         let is_newer_day_count = matches!(self.day_count, Some(DayCount::BondBasis | DayCount::EurobondBasis));
         if is_newer_day_count { Behaviour::SECOND } else { Behaviour::FIRST }
@@ -215,7 +219,7 @@ impl SpecifiedTerms {
 }
 
 impl Product {
-    /// The first rules that know all that is stated, as [`StatedTerms::needs`].
+    /// Returns the earliest behaviour version that supports the product, like [`SpecifiedTerms::needs`].
     pub fn needs(&self) -> Behaviour {
         let has_extended_fields = self.rate_per.is_some() || self.watch.is_some();
         if has_extended_fields { Behaviour::SECOND } else { self.terms.needs() }
@@ -235,15 +239,15 @@ impl Product {
         ids.windows(2).any(|pair| pair[0] == pair[1])
     }
 
-    /// Whether the bare figure of a rate lies outside the product's band; [`Self::is_outside_band`] knows what the rate
-    /// is stated for.
+    /// Returns whether a numeric rate is outside the product's band. [`Self::is_outside_band`] also takes the
+    /// rate's basis into account.
     pub fn is_rate_outside(&self, rate: Percent) -> bool {
         self.rate.min.is_some_and(|min| exceeds(min, rate))
             || self.rate.max.is_some_and(|max| exceeds(rate, max))
     }
 
-    /// Whether a rate lies outside the product's band, whichever of the two is by the year and whichever by the day: a
-    /// year has the days of the day count then.
+    /// Returns whether a rate is outside the product's band. If one is annual and the other daily, the day
+    /// count's year length converts between them.
     pub fn is_outside_band(&self, rate: Rate, day_count: DayCount) -> bool {
         let band = self.rate_per.unwrap_or(rate.basis);
         let is_converted = band != rate.basis;
@@ -257,18 +261,19 @@ impl Product {
         self.periods.is_below(periods) || self.periods.is_above(periods)
     }
 
-    /// The contract of a loan that states `own` where the product leaves terms open.
+    /// Builds the contract of a loan that specifies `loan_terms` for the terms that the product leaves open.
     ///
     /// # Errors
-    /// Where the loan states otherwise what the product states, or a term is missing, or outside its band.
+    /// Returns an error if the loan contradicts a term of the product, or if a term is missing or outside its
+    /// band.
     pub fn contract(&self, loan_terms: &SpecifiedTerms) -> Result<Contract, LoanStatus> {
         self.contract_under(loan_terms, Behaviour::NEWEST)
     }
 
-    /// The same under the rules of a version.
+    /// Builds a loan's contract under the rules of a given behaviour version.
     ///
     /// # Errors
-    /// As [`Product::contract`].
+    /// Returns the same errors as [`Product::contract`].
     pub fn contract_under(&self, loan_terms: &SpecifiedTerms, behaviour: Behaviour) -> Result<Contract, LoanStatus> {
         let product = &self.terms;
         let has_product_count = product.periods.is_some() || product.due_dates.is_some();
@@ -295,7 +300,7 @@ impl Product {
             disbursements: Vec::new(),
             later_draws: merge_term(product.later_draws, loan_terms.later_draws)?.unwrap_or(LaterDraws::RemainingTerm),
             fees: Vec::new(),
-            // Last, so that a term that both sides state is told before one that none does.
+            // Evaluated last, so that a conflicting term is reported before a missing one.
             timing: self.timing(loan_terms)?,
         };
         if self.is_outside_band(terms.rate, terms.day_count) {
@@ -336,7 +341,7 @@ impl Product {
     }
 }
 
-/// What both sides together state of one term.
+/// Merges the product's and the loan's values for one term.
 fn merge_term<T: PartialEq>(product: Option<T>, loan_terms: Option<T>) -> Result<Option<T>, LoanStatus> {
     match (product, loan_terms) {
         (Some(product), Some(loan_terms)) if product != loan_terms => Err(LoanStatus::TermFixedByProduct),

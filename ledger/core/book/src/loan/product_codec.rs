@@ -1,8 +1,8 @@
-//! Products as bytes. See [`command`](super::command) for the shape.
+//! Binary encoding of products. See [`command`](super::command) for the format.
 //!
-//! The fields of the first release stand in their order. The last of them, a flag, has a second bit, which says that
-//! fields of later releases follow: a word with a bit for each that is there, then these fields in the order of their bits.
-//! A product that uses none of them has the bytes that it always had.
+//! The fields of the first release come first, in their original order. The last of them is a flag byte whose
+//! second bit indicates that fields of later releases follow: a bit mask of the fields present, then those
+//! fields in bit order. A product that uses none of them keeps its original encoding.
 
 use super::allocation::{Allocation, TARGETS, Target};
 use super::classes::{Classes, Watch};
@@ -14,11 +14,11 @@ use crate::codec::{Reader, Writer};
 use crate::quantity::LedgerCode;
 use std::sync::Arc;
 
-/// The bits of the last byte of the first release's fields.
+/// The bits in the last byte of the first release's fields.
 const COLLECTS_IN_FULL: u8 = 1;
 const HAS_EXTENSIONS: u8 = 2;
 
-/// The bits of later fields.
+/// The presence bits of the extension fields.
 const HAS_RATE_PER: u16 = 1;
 const HAS_WATCH: u16 = 2;
 const EXTENSION_MASK: u16 = HAS_RATE_PER | HAS_WATCH;
@@ -196,7 +196,7 @@ impl Reader<'_> {
         if flags & HAS_EXTENSIONS == 0 {
             return Some(());
         }
-        // None at all would be another way to write a product of the first release.
+        // An empty mask is rejected because it would be a second encoding of a first-release product.
         let present = self.u16().filter(|present| *present != 0 && *present & !EXTENSION_MASK == 0)?;
         if present & HAS_RATE_PER != 0 {
             product.rate_per = Some(self.rate_basis()?);

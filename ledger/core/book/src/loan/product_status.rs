@@ -1,4 +1,4 @@
-//! Why a product was refused: its contradictions, in checking order; the numbers are for ever.
+//! Reasons for rejecting a product, in validation order. The status numbers never change.
 
 use super::contract::InterestOn;
 use super::holidays::{HOLIDAYS_MAX, WEEKDAYS};
@@ -7,7 +7,8 @@ use super::product::{FUNDERS_MAX, Product, REGIONS_MAX, exceeds};
 use fen_terms::{DayCount, Grace, PERIODS_MAX, Percent, Rate, RateBasis, named};
 
 named! {
-    /// The answer to `put_product`. The first that applies, in this order, is the answer. Where nothing is wrong, there is no help.
+    /// The result of `put_product`: the first status in this order that applies. Statuses that are not errors
+    /// have no help text.
     #[allow(missing_docs, reason = "each name says its rule in words; `help` says what to do")]
     ProductStatus: u16, help {
         IdMustNotBeZero = 10, "id_must_not_be_zero", "give the product an id";
@@ -60,7 +61,7 @@ named! {
 }
 
 impl ProductStatus {
-    /// The name of [`Self::help`] in the first release.
+    /// An alias of [`Self::help`], under its name in the first release.
     #[doc(hidden)]
     pub const fn mend(self) -> &'static str {
         self.help()
@@ -68,7 +69,7 @@ impl ProductStatus {
 }
 
 impl Product {
-    /// What is wrong with the product by itself, if anything.
+    /// Returns the first validation error of the product on its own, if any.
     pub fn first_contradiction(&self) -> Option<ProductStatus> {
         let rules = self.identity_and_timing_rules().into_iter();
         let rules = rules.chain(self.band_and_term_rules()).chain(self.classification_rules()).chain(self.funder_rules());
@@ -130,7 +131,7 @@ impl Product {
         ]
     }
 
-    /// Every amount that the product states.
+    /// Returns every amount that the product specifies.
     fn amounts(&self) -> impl Iterator<Item = Money> {
         let limits = &self.limits;
         let specified = [

@@ -1,4 +1,5 @@
-//! What each instalment owes, from what is owed: the plan of the draws, and what becomes of it as money moves.
+//! Calculates the amounts due on each instalment from the outstanding balance: the schedule of the draws, and
+//! how payments change it.
 
 use super::accrual::{self, Exact};
 use super::contract::InterestOn;
@@ -13,8 +14,8 @@ use num_rational::BigRational;
 use num_traits::Zero;
 
 impl LoanLifecycle<'_> {
-    /// Takes a draw into the schedule: every row gets the difference between the plans without and with it. One on or
-    /// after the last due day has a schedule of its own, behind the instalments that were due before.
+    /// Adds a draw to the schedule: each row receives the difference between the plans without and with the
+    /// draw. A draw on or after the last due date starts its own schedule, after the earlier instalments.
     pub(super) fn draw(&mut self, amount: Money, on: Day) -> Result<(), LoanStatus> {
         self.is_settled_early = false;
         let is_first = self.draws.is_empty();
@@ -46,7 +47,7 @@ impl LoanLifecycle<'_> {
         self.assign_spans(self.first_due_after(on))?;
         self.movements.push((on, -amount));
         if keeps_past {
-            // What the instalments that were due before would have borne of the draw goes to the last one.
+            // The share of the draw that would have fallen on past instalments goes to the last instalment.
             self.reprice(past, self.as_of_for_plan());
         }
         self.apply_instalment_fees(on);
@@ -56,7 +57,8 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    /// The place of the first instalment that bears a part of a draw over the whole term: one due that very day does.
+    /// Returns the index of the first instalment that takes a share of a whole-term draw. An instalment due
+    /// on that day does.
     fn first_instalment_for_draw(&self, on: Day) -> usize {
         if self.contract.behaviour < Behaviour::FIFTH {
             return self.first_due_after(on);
@@ -64,7 +66,8 @@ impl LoanLifecycle<'_> {
         self.instalments().filter(|index| self.rows.get(*index).is_some_and(|row| row.due_on < on)).count()
     }
 
-    /// Whether every instalment was due by a day, and the terms say how others would follow.
+    /// Returns whether all instalments were due by this day and the terms define how to generate further
+    /// ones.
     fn has_ended(&self, on: Day) -> bool {
         let last_due =
             self.instalments().filter_map(|index| self.rows.get(index)).map(|row| row.due_on).max();
@@ -72,7 +75,7 @@ impl LoanLifecycle<'_> {
             && last_due.is_some_and(|last| last <= on)
     }
 
-    /// Lets a schedule begin as agreed, at the rate of the day, from the draw that comes next.
+    /// Starts a new schedule from the next draw, on the contractual terms and at the current rate.
     fn begin_schedule(&mut self) {
         self.later_schedules.push(ScheduleStart { instalments: self.instalments().count(), draws: self.draws.len() });
         self.terms.grace = self.contract.terms.grace;
@@ -82,23 +85,23 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Where the schedule that holds an instalment begins.
+    /// Returns the start of the schedule that contains an instalment.
     pub(super) fn schedule_start_for(&self, ordinal: usize) -> ScheduleStart {
         let containing = self.later_schedules.iter().rfind(|start| start.instalments <= ordinal);
         containing.copied().unwrap_or_default()
     }
 
-    /// Where the schedule in force begins.
+    /// Returns the start of the current schedule.
     pub(super) fn schedule_start(&self) -> ScheduleStart {
         self.later_schedules.last().copied().unwrap_or_default()
     }
 
-    /// The day from which the schedule in force runs.
+    /// Returns the start date of the current schedule.
     pub(super) fn schedule_start_date(&self) -> Day {
         self.draws.get(self.schedule_start().draws).map_or(self.terms.disbursed_on, |draw| draw.on)
     }
 
-    /// Moves the due days that follow from the first draw off the days on which the bank does no business.
+    /// Rolls the due dates that follow from the first draw to business days.
     pub(super) fn roll_due_dates(&mut self, on: Day) -> Result<(), LoanStatus> {
         if self.contract.holidays.is_some() {
             let terms = Terms { disbursed_on: on, ..self.terms.clone() };
@@ -109,12 +112,13 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    /// A due day, off the days on which the bank does no business.
+    /// Rolls a due date to a business day.
     pub(super) fn rolled(&self, day: Day) -> Day {
         self.contract.holidays.as_ref().map_or(day, |holidays| holidays.rolled(day))
     }
 
-    /// Gives the instalments due after a day the product's own fee, as they are planned.
+    /// Applies the product's instalment fee to the instalments due after a day, based on their planned
+    /// amounts.
     pub(super) fn apply_instalment_fees(&mut self, on: Day) {
         let Some(rule) = self.contract.fees.instalment else { return };
         let rounding = &self.contract.terms.rounding;
@@ -127,7 +131,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// The plan of the draws so far, on the terms as they stand.
+    /// Returns the plan for all draws so far under the current terms.
     pub(super) fn plan(&self) -> Result<Vec<Instalment>, LoanStatus> {
         let mut terms = self.terms.clone();
         terms.disbursements = self.draws.iter().skip(self.schedule_start().draws).copied().collect();
@@ -142,8 +146,8 @@ impl LoanLifecycle<'_> {
         Ok(planned)
     }
 
-    /// A further draw on a due day bears interest from then on, but counts into the principal of that day's instalment: as much as
-    /// if it had been drawn the day before.
+    /// A further draw on a due date accrues interest from that date, but is included in the principal of that
+    /// day's instalment as if it had been drawn the day before.
     fn plan_draws_of_due_days(terms: &Terms, planned: &mut [Instalment]) -> Result<(), LoanStatus> {
         let is_instalment = |row: &Instalment| row.kind == fen_terms::RowKind::Instalment;
         let is_due = |on: Day| planned.iter().any(|row| is_instalment(row) && row.due == on);
@@ -186,8 +190,8 @@ impl LoanLifecycle<'_> {
         };
     }
 
-    /// Lets the last instalment take as much as the one before it, where they are level and it is planned smaller: it owes
-    /// the rest, whatever that comes to be.
+    /// Raises the last level instalment to the amount of the previous one if it is planned smaller. It owes
+    /// the remainder, whatever that turns out to be.
     fn level_last(&mut self) {
         let indices: Vec<usize> = self.instalments().collect();
         let [.., before, last] = indices.as_slice() else { return };
@@ -197,7 +201,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Gives the instalments from a place on, of the schedule in force, their periods, as the due days make them.
+    /// Assigns periods, derived from the due dates, to the current schedule's instalments from index `first`.
     pub(super) fn assign_spans(&mut self, first: usize) -> Result<(), LoanStatus> {
         let terms = Terms { disbursed_on: self.schedule_start_date(), ..self.terms.clone() };
         let spans = spans(&terms).map_err(LoanStatus::Terms)?;
@@ -231,10 +235,10 @@ impl LoanLifecycle<'_> {
         self.rows.iter().enumerate().filter(is_instalment).map(|(index, _)| index)
     }
 
-    /// Reckons the instalments from a place on anew: the interest of each on what is owed in its period, and
-    /// principal for what is left of its level and not paid on a later one; the last that is open takes the rest. With
-    /// `as_of`, what is owed up to that day is what really was, and what is overdue counts as paid on that day; without,
-    /// all is as planned.
+    /// Recalculates the instalments from index `first`. Each gets interest on the balance owed in its period,
+    /// and principal up to the rest of its level, excluding principal already paid on later instalments. The
+    /// last open instalment takes the remainder. With `as_of`, actual balances are used up to that day and
+    /// overdue amounts count as paid on it; without, planned balances are used throughout.
     pub(super) fn reprice(&mut self, first: usize, as_of: Option<Day>) {
         let indices: Vec<usize> = self.instalments().collect();
         let total = self.drawn() - self.non_instalment_principal();
@@ -277,7 +281,8 @@ impl LoanLifecycle<'_> {
         self.preserve_paid_principal();
     }
 
-    /// Where a plan leaves an instalment less principal than was paid of it, the last open ones owe so much less.
+    /// If a plan leaves an instalment with less principal than was paid on it, deducts the excess from the
+    /// last open instalments.
     fn preserve_paid_principal(&mut self) {
         let mut excess_total = Money::ZERO;
         for row in &mut self.rows {
@@ -311,14 +316,14 @@ impl LoanLifecycle<'_> {
         )
     }
 
-    /// The interest of an instalment from the first day it bears up to a day.
+    /// Returns an instalment's exact interest from its first accrual day up to `until`.
     pub(super) fn interest_exact(&self, index: usize, until: Day, as_of: Option<Day>) -> Exact {
         let Some(row) = self.rows.get(index) else { return Exact::default() };
         let intervals = self.intervals(row.from, until, as_of).into_iter();
         self.interest_over(row, until, intervals.map(|(from, to)| (from, to, self.accruing_balance_on(from, as_of))))
     }
 
-    /// The same, from what is owed over each of its stretches of days.
+    /// Returns an instalment's exact interest, given the balance owed in each interval.
     fn interest_over(
         &self,
         row: &Row,
@@ -339,8 +344,9 @@ impl LoanLifecycle<'_> {
         exact
     }
 
-    /// What bears ordinary interest at the end of a day. Where interest is as planned, principal that is paid late bears
-    /// interest for lateness instead, so no more than was planned; and what was paid early bears none.
+    /// Returns the balance that accrues ordinary interest at the end of a day. If interest follows the
+    /// schedule, principal paid late accrues penalty interest instead, so the balance is capped at the
+    /// planned one. Principal paid early accrues nothing.
     pub(super) fn accruing_balance_on(&self, day: Day, as_of: Option<Day>) -> Money {
         let owed = self.owed_on(day, as_of);
         match self.contract.interest_on {
@@ -349,7 +355,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// The days between which neither what is owed nor the rate changes.
+    /// Splits a date range into intervals with a constant balance and rate.
     pub(super) fn intervals(&self, from: Day, to: Day, as_of: Option<Day>) -> Vec<(Day, Day)> {
         let mut days: Vec<Day> = self.change_dates(as_of).filter(|day| *day > from && *day < to).collect();
         days.extend([from, to]);
@@ -358,7 +364,7 @@ impl LoanLifecycle<'_> {
         days.iter().copied().zip(days.iter().copied().skip(1)).collect()
     }
 
-    /// The days on which what is owed or the rate changes, in no order.
+    /// Returns the days on which the balance or the rate changes, unordered.
     pub(super) fn change_dates(&self, as_of: Option<Day>) -> impl Iterator<Item = Day> {
         (self.movements.iter().map(|(day, _)| *day))
             .chain(self.rates.iter().map(|(day, _)| *day))
@@ -367,7 +373,8 @@ impl LoanLifecycle<'_> {
             .chain(as_of)
     }
 
-    /// What is owed at the end of a day: really, before `as_of`; from then on as planned, the overdue as if paid.
+    /// Returns the principal owed at the end of a day: the actual balance before `as_of`, and from then on
+    /// the planned balance, with overdue amounts treated as paid.
     fn owed_on(&self, day: Day, as_of: Option<Day>) -> Money {
         if as_of.is_some_and(|as_of| day < as_of) {
             let moved = self.movements.iter().filter(|(from, _)| *from <= day).map(|(_, amount)| *amount);
@@ -391,8 +398,8 @@ impl LoanLifecycle<'_> {
         current.map_or(self.contract.terms.rate, |(_, rate)| *rate)
     }
 
-    /// Lets interest for lateness run up to a day, at the product's multiple of the rate. On days on which overdue principal bears ordinary
-    /// interest already, lateness bears only what goes beyond that.
+    /// Accrues penalty interest up to a day, at the product's multiple of the rate. On days when overdue
+    /// principal already accrues ordinary interest, only the excess over the ordinary rate is charged.
     pub(super) fn accrue_penalty_interest(&mut self, to: Day) {
         let Some(multiple) = self.contract.penalty_multiple else { return };
         let full_multiple = accrual::ratio(multiple.numerator(), multiple.denominator());
@@ -415,8 +422,9 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// The first day on which overdue principal bears no ordinary interest. Where that follows the balance, instalments bill it, up to the
-    /// last one. Loans of earlier rules count as bearing it for ever.
+    /// Returns the first day on which overdue principal accrues no ordinary interest. If interest follows the
+    /// balance, instalments bill it up to the last one. Under earlier behaviour versions it is treated as
+    /// accruing indefinitely.
     pub(super) fn overdue_accrues_until(&self) -> Day {
         match self.contract.interest_on {
             InterestOn::Schedule => Day::MIN,
@@ -437,14 +445,14 @@ impl LoanLifecycle<'_> {
     }
 }
 
-/// Interest that was fixed at the outset, by the days that it was fixed for.
+/// Prorates interest that was fixed at origination over the days that it covers.
 fn prorated_planned_interest(row: &Row, until: Day) -> BigRational {
     let part = row.from.days_until(until).max(0).unsigned_abs();
     accrual::exact(row.interest_planned) * accrual::ratio(u64::from(part), row.planned_days())
 }
 
-/// Sets a row's interest and, within what is left of the loan, its principal; says the principal. Of interest that was
-/// carried to it beside its own, a level row takes no more than its level holds.
+/// Sets a row's interest and its principal, capped at the loan's remaining principal, and returns the
+/// principal. A level row absorbs carried-over interest only up to its level.
 fn reprice_row(row: &mut Row, (own_interest, interest): (Money, Money), remaining: Money) -> Money {
     let paid = row.principal_scheduled_paid();
     let principal = match row.level {
@@ -464,7 +472,7 @@ fn reprice_row(row: &mut Row, (own_interest, interest): (Money, Money), remainin
     principal
 }
 
-/// What of an instalment stays as it is planned now.
+/// Returns the level of an instalment as currently planned: the amount that stays constant.
 pub(super) fn level_of(row: &Row, is_level: bool) -> Level {
     if is_level {
         Level::Total(row.principal_scheduled() + row.due.interest)

@@ -1,8 +1,8 @@
-//! What changes the plan once it is laid: shifted due days, another rate, more or fewer instalments, principal repaid
-//! outside the schedule.
+//! Changes to an existing schedule: shifted due dates, a new rate, more or fewer instalments, and principal
+//! repaid outside the schedule.
 //!
-//! Each gives the instalments from a place on new levels, solved over what their periods really bear, and has them reckoned
-//! anew.
+//! Each change solves new levels for the instalments from a given index onwards, based on the interest that
+//! their periods actually accrue, and then recalculates them.
 
 use super::accrual;
 use super::contract::Prepayment;
@@ -20,18 +20,20 @@ use num_rational::BigRational;
 use num_traits::Signed;
 
 impl LoanLifecycle<'_> {
-    /// The place of the first instalment due after a day.
+    /// Returns the index of the first instalment due after a day.
     pub(super) fn first_due_after(&self, on: Day) -> usize {
         self.instalments().filter(|index| self.rows.get(*index).is_some_and(|row| row.due_on <= on)).count()
     }
 
-    /// The place of the first instalment that is still to be paid as planned: one due on the very day counts if it is open.
+    /// Returns the index of the first instalment still to be paid as scheduled. One due on that day counts if
+    /// it is unpaid.
     fn first_open_on(&self, on: Day) -> usize {
         let is_past = |row: &Row| row.due_on < on || (row.due_on == on && row.is_settled());
         self.instalments().filter(|index| self.rows.get(*index).is_some_and(is_past)).count()
     }
 
-    /// Moves the instalment due on a day, and those after it by whole periods from there.
+    /// Moves the instalment due on `from` to `to`. Later instalments follow at whole periods from the new
+    /// date.
     pub(super) fn shift_due_date(&mut self, from: Day, to: Day) -> Result<(), LoanStatus> {
         let indices: Vec<usize> = self.instalments().collect();
         let due_on = |index: &usize| self.rows.get(*index).map(|row| row.due_on);
@@ -66,7 +68,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Gives the instalments from a place on new due days, and so new periods.
+    /// Assigns new due dates, and hence new periods, to the instalments from index `first`.
     fn set_due_dates(&mut self, mut due_dates: Vec<Day>, first: usize) -> Result<(), LoanStatus> {
         let is_instalment = |row: &&mut Row| row.kind == RowKind::Instalment;
         for (row, due_on) in self.rows.iter_mut().filter(is_instalment).zip(&due_dates).skip(first) {
@@ -78,7 +80,7 @@ impl LoanLifecycle<'_> {
         self.assign_spans(first)
     }
 
-    /// Changes the rate from a day on; equal instalments are solved anew for those due after it.
+    /// Changes the rate from a given day. Equal instalments due after that day are solved again.
     pub(super) fn change_rate(&mut self, percent: Percent, on: Day) -> Result<(), LoanStatus> {
         let rate = Rate { basis: self.terms.rate.basis, percent };
         self.rates.push((on, rate));
@@ -94,8 +96,8 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    /// Gives the instalments from a place on flat interest anew: on all that was lent, each at the new rate for all of its
-    /// period. Their principal stays.
+    /// Recalculates flat interest for the instalments from index `first`: on the total amount lent, at the
+    /// new rate for each entire period. Their principal is unchanged.
     fn recalculate_flat_interest(&mut self, first: usize) {
         let schedule_start = self.schedule_start();
         let lent = |state: &Self, day: Day| -> Money {
@@ -121,7 +123,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// What flat interest on a draw is reckoned on.
+    /// Returns the base on which flat interest is calculated for a draw.
     fn flat_base(&self, drawn: fen_terms::Money) -> fen_terms::Money {
         match self.terms.flat_base {
             FlatBase::Financed => drawn.saturating_sub(self.terms.down_payment_of(drawn).unwrap_or_default()),
@@ -129,8 +131,9 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Stretches or shortens the loan to so many instalments; a bullet, which has one, to so many periods. Loans of earlier rules get
-    /// further instalments behind the bullet.
+    /// Extends or shortens the loan to `periods` instalments or, for a bullet loan with its single
+    /// instalment, to that many periods. Under earlier behaviour versions, a bullet loan gets additional
+    /// instalments instead.
     pub(super) fn change_periods(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
         if self.terms.amortisation == Amortisation::Bullet && self.contract.behaviour >= Behaviour::FIFTH {
             return self.change_term(periods, on);
@@ -160,12 +163,13 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    /// Gives a bullet another term, counted from the day it was paid out: it falls due, and bears interest, as if that had been agreed at the
-    /// outset. What was prepaid or spread anew since then bears from that day on.
+    /// Changes a bullet loan's term, counted from disbursement. The loan falls due and accrues interest as if
+    /// that term had been agreed at origination. After a prepayment or rescheduling, interest accrues from
+    /// the day of that event.
     fn change_term(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
         let period = self.period().ok_or(LoanStatus::PeriodMustBeKnown)?;
         let start_date = self.schedule_start_date();
-        // The plan would ask once more for the interest of what was settled.
+        // The schedule would bill the interest on the settled amount a second time.
         if self.settlements.iter().any(|(day, _)| *day >= start_date) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
@@ -208,7 +212,8 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    /// The due day, with its place, from which on all others follow by whole periods: the first, unless some were shifted.
+    /// Returns the index and date of the due date from which all later ones follow at whole periods. This is
+    /// the first due date unless some were shifted.
     fn anchor(&self, due_dates: &[Day], period: Period) -> Option<(usize, Day)> {
         let due_dates = || due_dates.iter().enumerate();
         let mut anchors = due_dates().map(|(ordinal, day)| (ordinal, *day)).skip(self.schedule_start().instalments);
@@ -219,7 +224,7 @@ impl LoanLifecycle<'_> {
         })
     }
 
-    /// Drops the instalments beyond the new last one, or adds what is missing.
+    /// Removes the instalments beyond the new last one, or adds the missing ones.
     fn resize_rows(&mut self, indices: &[usize], due_dates: &[Day]) -> Result<(), LoanStatus> {
         let dropped: Vec<u32> = indices
             .iter()
@@ -242,7 +247,7 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    /// Solves the levels of the instalments from a place on, for the principal that they are to bring back.
+    /// Solves the levels of the instalments from index `first` for the principal that they must repay.
     pub(super) fn solve_levels(&mut self, first: usize, rate: Rate) -> Result<(), LoanStatus> {
         let indices: Vec<usize> = self.instalments().skip(first).collect();
         let before: Money = (self.instalments().take(first))
@@ -281,7 +286,8 @@ impl LoanLifecycle<'_> {
             && grace == Grace { principal: grace.principal, ..Grace::default() };
         let levelled = indices.get(usize::from(grace.principal)..).unwrap_or_default();
         let level = if is_solved { self.solve_level(levelled, principal, None) } else { None };
-        // What was paid beyond the new level keeps its own, and the others are solved without it.
+        // An instalment that was paid beyond the new level keeps its own level; the others are solved without
+        // it.
         let level = level.and_then(|level| self.solve_level(levelled, principal, Some(level)));
         for (ordinal, (index, planned)) in indices.iter().zip(&planned.instalments).enumerate() {
             let is_level = is_equal && ordinal >= usize::from(grace.principal);
@@ -302,15 +308,17 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    /// The day from which a plan runs that begins with this instalment. It has a day at least, also where a prepayment has taken the interest of
-    /// all days up to the due day; earlier rules refuse that.
+    /// Returns the start date of a schedule that begins with this instalment. The schedule spans at least one
+    /// day, even if a prepayment has covered the interest up to the due date; earlier behaviour versions
+    /// reject that case.
     fn planned_from(&self, first: &Row) -> Day {
         let day_before_due = first.due_on.plus_days(-1).filter(|_| self.contract.behaviour >= Behaviour::FIFTH);
         day_before_due.map_or(first.from, |day_before_due| first.from.min(day_before_due))
     }
 
-    /// The level that clears what these instalments bring back over what their periods really bear: within the first the
-    /// rate may have changed, or principal come early. Those that are kept as they are count with what they bring back.
+    /// Returns the level that repays these instalments' principal, given the interest that their periods
+    /// actually accrue: during the first period the rate may have changed or principal may have been repaid
+    /// early. Instalments that stay unchanged count with their scheduled principal.
     fn solve_level(&self, indices: &[usize], principal: Money, new_level: Option<Money>) -> Option<Money> {
         let as_of = self.as_of_for_plan();
         let rows = || indices.iter().filter_map(|index| Some((*index, self.rows.get(*index)?)));
@@ -337,11 +345,12 @@ impl LoanLifecycle<'_> {
         level(&owed, &later?, &self.contract.terms.rounding).map(from_terms)
     }
 
-    /// After principal was repaid outside the schedule: fewer instalments, or smaller ones.
+    /// Adjusts the schedule after a prepayment of principal, to either fewer or smaller instalments.
     pub(super) fn adjust_after_prepayment(&mut self, on: Day) -> Result<(), LoanStatus> {
         let first = self.first_due_after(on);
         match self.contract.prepayment {
-            // A bullet's interest is fixed for its principal: it is fixed anew for what is left.
+            // A bullet loan's interest is fixed for its principal, so fix it again for the remaining
+            // principal.
             Prepayment::ShortenTerm if self.terms.amortisation == Amortisation::Bullet => {
                 self.solve_levels(first, self.rate_on(on))?;
             }
@@ -365,7 +374,8 @@ impl LoanLifecycle<'_> {
     }
 }
 
-/// Whether an instalment stays as it is when a new level is solved: it was paid in advance, in full or beyond that level.
+/// Returns whether an instalment stays unchanged when a new level is solved, because it was paid in advance,
+/// either in full or beyond that level.
 fn is_unchanged(row: &Row, new_level: Option<Money>) -> bool {
     let exceeds_level = new_level.is_some_and(|level| row.paid.principal + row.paid.interest >= level);
     row.paid.principal.is_positive() && (exceeds_level || row.is_settled())

@@ -1,11 +1,11 @@
-//! Spreading anew what is owed: re-ageing, restructuring, re-amortisation.
+//! Rescheduling of the outstanding debt: re-ageing, restructuring and re-amortisation.
 //!
-//! On the day of the event every instalment that is not due yet falls away, and so does what is unpaid of those that
-//! were. The principal is spread over new instalments from the first new due day on; interest, fees and penalties that
-//! were past due, and the interest accrued up to the day, stand in a row of their own, due with the first of them. So
-//! nothing is forgiven, nothing is capitalised, and nothing is past due any more. What was paid in advance stays paid, in a
-//! row of its own. A re-amortisation keeps the due days that are to come and spreads over them; else the event names new
-//! ones.
+//! On the event date, all future instalments and the unpaid parts of past instalments are removed. The
+//! principal is spread over new instalments starting at the first new due date. Past-due interest, fees and
+//! penalties, and the interest accrued to date, go into a separate row that is due with the first new
+//! instalment. Nothing is thus forgiven or capitalised, and nothing remains past due. Amounts paid in advance
+//! stay paid, in a separate row. A re-amortisation uses the existing future due dates; otherwise the event
+//! specifies new ones.
 
 use super::accrual;
 use super::contract::SettlementDay;
@@ -17,7 +17,7 @@ use crate::behaviour::Behaviour;
 use fen_terms::{Amortisation, Day, Grace, Percent, Period, Rate, Terms, Timing, spans};
 
 impl LoanLifecycle<'_> {
-    /// Spreads what is owed over `periods` instalments, the first due on `first_due_on`.
+    /// Reschedules the outstanding debt over `periods` instalments, the first due on `first_due_on`.
     pub(super) fn restructure(
         &mut self,
         first_due_on: Day,
@@ -30,7 +30,7 @@ impl LoanLifecycle<'_> {
         self.reschedule_debt((due_dates, Some(period)), percent, on)
     }
 
-    /// Spreads what is owed over the instalments that are not due yet, on their due days.
+    /// Reschedules the outstanding debt over the future instalments, keeping their due dates.
     pub(super) fn reamortise(&mut self, on: Day) -> Result<(), LoanStatus> {
         let is_future = |row: &&Row| row.kind == RowKind::Instalment && row.due_on > on;
         let due_dates: Vec<Day> = self.rows.iter().filter(is_future).map(|row| row.due_on).collect();
@@ -81,7 +81,8 @@ impl LoanLifecycle<'_> {
         let accrual_start = self.first_accrual_day(on);
         let first_due =
             self.instalments().nth(first).and_then(|index| self.rows.get(index)).map(|row| row.due_on);
-        // A plan has a day at least: where the first one is due tomorrow, it bears nothing all the same.
+        // A plan must span at least one day. If the first instalment is due tomorrow, it still accrues
+        // nothing.
         self.set_accrual_start(first, if Some(accrual_start) < first_due { accrual_start } else { on });
         self.solve_levels(first, self.terms.rate)?;
         self.set_accrual_start(first, accrual_start);
@@ -91,15 +92,15 @@ impl LoanLifecycle<'_> {
         Ok(())
     }
 
-    /// The first day whose interest the new instalments bear: where the day of a settlement bears interest, the arrears have it. Loans of
-    /// earlier rules bear it twice.
+    /// Returns the first accrual day of the new instalments. If the settlement day accrues interest, that
+    /// interest belongs to the arrears. Earlier behaviour versions accrue it twice.
     fn first_accrual_day(&self, on: Day) -> Day {
         let has_accrued = self.contract.settlement_day == SettlementDay::BearsInterest
             && self.contract.behaviour >= Behaviour::FIFTH;
         if has_accrued { on.plus_days(1).unwrap_or(on) } else { on }
     }
 
-    /// Whether interest was paid that no day has borne yet: the new instalments would bear it once more.
+    /// Returns whether interest was paid that has not accrued yet. The new instalments would charge it again.
     fn has_interest_in_advance(&self, on: Day) -> bool {
         let current = self.current(on);
         self.rows.iter().enumerate().any(|(index, row)| {
@@ -108,7 +109,7 @@ impl LoanLifecycle<'_> {
         })
     }
 
-    /// The due days of the new instalments; a bullet has one, at the end.
+    /// Returns the due dates of the new instalments. A bullet loan has only the last one.
     fn new_due_dates(
         &self,
         first_due_on: Day,
@@ -125,14 +126,14 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Takes what is unpaid out of the rows up to a day, and the instalments after it away; of these, what was paid in
-    /// advance stays as a prepayment. Says what was past due or accrued of interest, fees and penalties, and what of the
-    /// principal had been credited back.
+    /// Removes the unpaid amounts from the rows up to a day, and removes the later instalments; amounts paid
+    /// in advance on those remain as a prepayment. Returns the past-due or accrued interest, fees and
+    /// penalties, and the principal that had been credited back.
     fn extract_unpaid(&mut self, on: Day, is_later: impl Fn(&Row) -> bool) -> (Parts, Money) {
         let interest = self.accrued(on) + self.interest_of_overdue_on(on);
         let mut arrears = Parts { interest, ..Parts::ZERO };
         let uses_corrected_rules = self.contract.behaviour >= Behaviour::FIFTH;
-        // What instalments that were paid in advance have left to later ones is in the arrears, or paid.
+        // Interest that prepaid instalments carried over to later ones is now either in the arrears or paid.
         let has_carried = uses_corrected_rules && self.rows.iter().any(|row| row.interest_carried.is_positive());
         let mut credited = Money::ZERO;
         let unpaid: Vec<Option<Money>> =
@@ -160,7 +161,7 @@ impl LoanLifecycle<'_> {
             row.fee_planned = row.fee_planned.min(row.due.fees);
             let is_carrying = has_carried && row.kind == RowKind::Instalment;
             if !open.principal.is_zero() || !open.interest.is_zero() || is_carrying {
-                // Its period bears nothing more here: the arrears have it.
+                // The row's period accrues nothing further here; its interest is in the arrears.
                 (row.span, row.level) = (None, Level::Principal(row.principal_scheduled()));
                 row.interest_planned = row.due.interest;
                 if uses_corrected_rules {
@@ -183,7 +184,8 @@ impl LoanLifecycle<'_> {
         (arrears, credited)
     }
 
-    /// Where the new instalments bear interest from tomorrow on, what today bears on principal that is due and earns none by an instalment.
+    /// If the new instalments accrue from tomorrow, returns today's interest on principal that is due and not
+    /// covered by any instalment's interest.
     fn interest_of_overdue_on(&self, on: Day) -> Money {
         let tomorrow = self.first_accrual_day(on);
         if tomorrow == on || on < self.overdue_accrues_until() {
@@ -195,7 +197,7 @@ impl LoanLifecycle<'_> {
         accrual::round(self.contract, &(accrual::exact(overdue.or_zero()) * factor))
     }
 
-    /// Lets the first new instalment bear interest from the day of the event on.
+    /// Sets the first accrual day of the first new instalment to the event date.
     pub(super) fn set_accrual_start(&mut self, first: usize, on: Day) {
         let index = self.instalments().nth(first);
         if let Some(row) = index.and_then(|index| self.rows.get_mut(index)) {
@@ -203,7 +205,8 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Spreads what had been credited back over the new instalments alike, and lays what was past due beside the first.
+    /// Distributes credited-back principal evenly over the new instalments, and adds the arrears row
+    /// alongside the first.
     fn add_arrears(&mut self, first: usize, arrears: Parts, credited: Money, on: Day) {
         let indices: Vec<usize> = self.instalments().skip(first).collect();
         let mode = self.contract.terms.rounding.mode;

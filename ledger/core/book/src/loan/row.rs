@@ -1,6 +1,6 @@
-//! One row of a loan's living schedule: what is due, what of it was paid and when.
+//! A row of a loan's current schedule: the amounts due, and what was paid and when.
 //!
-//! **Invariant.** `due = paid + waived + written_off + subsidised + outstanding`, component by component.
+//! **Invariant.** `due = paid + waived + written_off + subsidised + outstanding` for each component.
 
 use super::allocation::Age;
 use super::money::{Component, Money, Parts};
@@ -8,25 +8,25 @@ use fen_terms::{Day, Span};
 use num_rational::BigRational;
 use num_traits::Zero;
 
-/// What a row is. Rows that fall due on one day stand in this order.
+/// The kind of a row. Rows due on the same day are sorted in this order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum RowKind {
     /// An instalment of the schedule.
     Instalment,
-    /// A share of a draw, due on the draw's day.
+    /// A share of a draw that is due on the day of the draw.
     DownPayment,
-    /// A fee kept back from a draw.
+    /// A fee withheld from a draw.
     DrawFee,
-    /// What was past due or accrued when the rest was spread anew, due with the first new instalment.
+    /// Amounts that were past due or accrued at a rescheduling, due with the first new instalment.
     Arrears,
-    /// Principal (and the interest on it up to that day) that was repaid outside the schedule.
+    /// Principal repaid outside the schedule, with its interest up to that day.
     Prepayment,
-    /// What fell due after the last instalment: charges, and repayments that were charged back.
+    /// Amounts that fell due after the last instalment: charges and chargebacks.
     Extra,
 }
 
 impl RowKind {
-    /// The name that programs read.
+    /// Returns the machine-readable name.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Instalment => "instalment",
@@ -39,67 +39,68 @@ impl RowKind {
     }
 }
 
-/// What of an instalment stays as agreed when its interest turns out higher or lower than planned.
+/// The amount of an instalment that stays constant when its interest differs from the plan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Level {
-    /// Principal and interest together: the equal instalment.
+    /// Principal plus interest, as in an equal instalment.
     Total(Money),
     /// The principal.
     Principal(Money),
 }
 
-/// A row.
+/// A row of a loan's schedule.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Row {
-    /// Names it within its loan for as long as the loan lives; `n`, its place, changes as rows are put between.
+    /// A stable identifier within the loan. In contrast, the row's position `n` changes when rows are
+    /// inserted.
     pub key: u32,
-    /// What it is.
+    /// The kind of row.
     pub kind: RowKind,
-    /// Its period and how that is counted; only instalments have one.
+    /// The period and its day count. Only instalments have one.
     pub span: Option<Span>,
-    /// The first day whose interest it bears: the first of its period, or the day of a prepayment within it.
+    /// The first accrual day: the start of the period, or the day of a prepayment within it.
     pub from: Day,
-    /// The day it falls due.
+    /// The due date.
     pub due_on: Day,
-    /// What stays as agreed.
+    /// The amount that stays constant.
     pub level: Level,
-    /// The interest planned.
+    /// The planned interest.
     pub interest_planned: Money,
-    /// The first day that the interest planned is for.
+    /// The first day that the planned interest covers.
     pub planned_from: Day,
-    /// What is to be paid.
+    /// The amounts due.
     pub due: Parts,
-    /// What was paid, whenever.
+    /// The total amounts paid.
     pub paid: Parts,
-    /// What of that was paid before the due day.
+    /// The amounts paid before the due date.
     pub paid_early: Parts,
-    /// What of that was paid after the due day.
+    /// The amounts paid after the due date.
     pub paid_late: Parts,
-    /// What was forgiven.
+    /// The amounts waived.
     pub waived: Parts,
-    /// What was given up.
+    /// The amounts written off.
     pub written_off: Parts,
-    /// What of the interest somebody else bears.
+    /// The interest paid by a third party.
     pub subsidised: Money,
-    /// What of the fees is the product's own for this instalment: earned when it falls due or is paid.
+    /// The part of the fees that is the product's instalment fee. It is earned when it falls due or is paid.
     pub fee_planned: Money,
-    /// Whether the fee for its lateness was charged.
+    /// Whether the late fee was charged.
     pub has_late_fee: bool,
-    /// Principal that came back into the row by chargebacks and by refunds that were too large.
+    /// Principal credited back to the row by chargebacks and excess refunds.
     pub credited: Money,
-    /// Interest that an earlier instalment, paid before it was due, could not take up, and that this one bears.
+    /// Interest carried over from an earlier instalment that was paid in advance and could not absorb it.
     pub interest_carried: Money,
-    /// Interest that it bears beside that of its days from `from` on: what an early settlement took beyond the days before it, and what a
-    /// prepayment has left to it of the days before.
+    /// Interest in addition to that accrued from `from`: the amount that an early settlement charged beyond
+    /// the preceding days, and the interest for earlier days that a prepayment left to this row.
     pub interest_settled: Money,
-    /// Interest for lateness, exactly.
+    /// The unrounded penalty interest.
     pub late_exact: BigRational,
-    /// What of `due.penalties` is interest for lateness: `late_exact`, rounded.
+    /// The part of `due.penalties` that is penalty interest: `late_exact`, rounded.
     pub late_interest: Money,
 }
 
 impl Row {
-    /// A row with nothing due yet.
+    /// Creates a row with nothing due yet.
     pub fn new(key: u32, kind: RowKind, from: Day, due_on: Day) -> Self {
         Self {
             key,
@@ -127,20 +128,20 @@ impl Row {
         }
     }
 
-    /// The days that the interest planned is for.
+    /// Returns the number of days that the planned interest covers.
     pub fn planned_days(&self) -> u64 {
         u64::try_from(self.planned_from.days_until(self.due_on)).unwrap_or(0).max(1)
     }
 
-    /// What the borrower still has to pay.
+    /// Returns the amounts that the borrower still has to pay.
     pub fn outstanding(&self) -> Parts {
         let mut parts = self.due - self.paid - self.waived - self.written_off;
         parts.interest -= self.subsidised;
         parts
     }
 
-    /// What of its fees is not earned by a day: the product's own fee of an instalment that is not due yet, as far as
-    /// it is unpaid; and what of that was written off.
+    /// Returns the fees not yet earned by a day: the unpaid instalment fee of an instalment that is not due
+    /// yet, and the written-off part of that fee.
     pub fn fees_deferred(&self, until: Day) -> (Money, Money) {
         if self.due_on <= until {
             return (Money::ZERO, Money::ZERO);
@@ -149,24 +150,24 @@ impl Row {
         (open, (self.fee_planned - open).min(self.written_off.fees).or_zero())
     }
 
-    /// Whether neither principal nor interest is due.
+    /// Returns whether neither principal nor interest is due.
     pub fn level_is_nothing(&self) -> bool {
         (self.due.principal + self.due.interest).is_zero()
     }
 
-    /// Takes the product's own fee away, as far as it is unpaid.
+    /// Removes the unpaid part of the product's instalment fee.
     pub fn drop_planned_fee(&mut self) {
         let unpaid = self.fee_planned.min(self.outstanding().fees).or_zero();
         self.due.fees -= unpaid;
         self.fee_planned -= unpaid;
     }
 
-    /// The principal due but for what was credited back: the schedule's own.
+    /// Returns the scheduled principal: the principal due, excluding credited-back amounts.
     pub fn principal_scheduled(&self) -> Money {
         self.due.principal - self.credited
     }
 
-    /// What of the schedule's own principal was paid; what was credited back is paid last.
+    /// Returns the paid part of the scheduled principal. Credited-back principal is paid last.
     pub fn principal_scheduled_paid(&self) -> Money {
         if self.credited.is_zero() {
             self.paid.principal
@@ -175,17 +176,17 @@ impl Row {
         }
     }
 
-    /// What was credited back and is not paid again.
+    /// Returns the credited-back principal that has not been paid again.
     pub fn credited_open(&self) -> Money {
         (self.credited - (self.paid.principal - self.principal_scheduled_paid())).or_zero()
     }
 
-    /// Whether nothing is left to pay.
+    /// Returns whether nothing is left to pay.
     pub fn is_settled(&self) -> bool {
         !self.outstanding().total().is_positive()
     }
 
-    /// How old it is on a day.
+    /// Returns whether the row is past due, due or not yet due on a day.
     pub fn age(&self, on: Day) -> Age {
         match self.due_on.cmp(&on) {
             core::cmp::Ordering::Less => Age::PastDue,
@@ -194,7 +195,7 @@ impl Row {
         }
     }
 
-    /// Pays at most `limit` of one component on a day, and says how much.
+    /// Pays up to `limit` of one component on a day, and returns the amount paid.
     pub fn pay(&mut self, component: Component, limit: Money, on: Day) -> Money {
         let amount = self.outstanding()[component].or_zero().min(limit);
         self.paid[component] += amount;

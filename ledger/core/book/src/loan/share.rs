@@ -1,13 +1,14 @@
-//! What funders of a loan have of it, to the fen.
+//! Funders' shares of a loan, exact to the fen.
 //!
-//! The rule for odd fen: each funder gets its share rounded down to the fen, and the bank, which is never on the list,
-//! gets what is left of the whole. So the parts always add up, and every funder can reckon its own from the total
-//! alone. Running totals are split, never single amounts, so no fen is lost however often money moves.
+//! Rounding rule: each funder's share is rounded down to the fen, and the bank, which is never in the list,
+//! gets the remainder. The parts therefore always add up, and each funder can calculate its share from the
+//! total alone. Running totals are split rather than individual amounts, so no fen is lost however many
+//! payments there are.
 //!
-//! **What is shared.** A funder bears its share of the principal, and gets its share of what comes in of interest, comes back after
-//! a loss, and is made good by others. Interest that is earned and not paid is ours alone: the funder's share of it is none of our
-//! assets and none of our income, and no loss of ours or of the funder's if it never comes. Fees and penalties stay with the bank,
-//! which does the work.
+//! **Shared amounts.** A funder provides its share of the principal and receives its share of collected
+//! interest, recoveries after a loss, and third-party compensation. Of interest that is earned but unpaid,
+//! the bank books only its own part: the funder's share is neither an asset nor income of the bank, and is a
+//! loss to neither party if it is never paid. Fees and penalties go to the bank, which services the loan.
 
 use super::accrual;
 use super::control::{Position, Role};
@@ -17,42 +18,42 @@ use super::position::{recognised, subsidised};
 use super::product::{Funder, Product};
 use fen_terms::{Day, Percent};
 
-/// The funders' parts of a total, in the order of the list; the bank's is the rest.
+/// Returns the funders' shares of a total, in list order. The remainder is the bank's.
 pub fn split(total: Money, funders: &[Funder]) -> Vec<Money> {
     funders.iter().map(|funder| share_of(total, funder.share)).collect()
 }
 
-/// A share of a total, rounded down to the fen.
+/// Returns a share of a total, rounded down to the fen.
 pub fn share_of(total: Money, share: Percent) -> Money {
     let fraction = accrual::ratio(share.numerator(), share.denominator()) / accrual::ratio(100, 1);
     accrual::round_down(&(accrual::exact(total) * fraction))
 }
 
-/// What all funders together have of a total.
+/// Returns the funders' combined share of a total.
 fn funders_share(total: Money, funders: &[Funder]) -> Money {
     split(total, funders).into_iter().sum()
 }
 
-/// What the bank has of a total; of one below nothing, as much with its sign.
+/// Returns the bank's share of a total. A negative total is split by magnitude and keeps its sign.
 pub(super) fn share(total: Money, funders: &[Funder]) -> Money {
     let magnitude = total.max(-total);
     let share = magnitude - funders_share(magnitude, funders);
     if total.is_positive() { share } else { -share }
 }
 
-/// Totals of a loan's life in which funders have their parts.
+/// The lifetime totals of a loan that funders share in.
 struct SharedTotals {
-    /// Interest that came in, from the borrower or from who subsidises it.
+    /// Interest collected from the borrower or the subsidy provider.
     collected: Money,
-    /// Interest that was forgiven.
+    /// Interest that was waived.
     waived: Money,
     /// Interest that was billed and written off.
     written_off: Money,
-    /// Interest that was billed and is owed.
+    /// Interest that was billed and is unpaid.
     unpaid: Money,
-    /// Principal that was given up.
+    /// Principal that was written off.
     lost: Money,
-    /// What came back of principal and interest after that.
+    /// Principal and interest recovered after the write-off.
     recovered: Money,
 }
 
@@ -62,7 +63,7 @@ impl SharedTotals {
         let principal_written_off: Money = state.rows.iter().map(|row| row.written_off.principal).sum();
         let billed = state.rows.iter().filter(|row| row.due_on <= written_off_on);
         let interest_written_off: Money = billed.map(|row| row.written_off.interest).sum();
-        // What comes in after a write-off pays principal and interest first, then the bank's fees and penalties.
+        // Recoveries after a write-off pay principal and interest first, then the bank's fees and penalties.
         let recovered = state.recovered.min(principal_written_off + interest_written_off);
         if let Some(before) = &state.charged_off {
             let credited: Money = state.rows.iter().map(|row| row.credited).sum();
@@ -96,13 +97,14 @@ impl SharedTotals {
     }
 }
 
-/// Leaves the bank its own part of a loan's position, and gives each funder what it has at stake, less what it is owed.
-/// What others make good is billed already.
+/// Reduces a loan's position to the bank's share, and assigns each funder its stake less the amount owed to
+/// it. Third-party compensation has already been billed.
 pub(super) fn share_with_funders(position: &mut Position, state: &LoanLifecycle<'_>, product: &Product, as_of: Day) {
     let funders = &product.funders;
     let SharedTotals { collected, waived, written_off, unpaid, lost, recovered } =
         SharedTotals::of(state, as_of);
-    // Each part of the interest is what the total up to it comes to, less what the parts before it got.
+    // Each interest component's share is the share of the cumulative total, less the shares of the preceding
+    // components.
     let collected_share = funders_share(collected, funders);
     let with_waived = funders_share(collected + waived, funders);
     let with_written_off = funders_share(collected + waived + written_off, funders);
@@ -115,7 +117,7 @@ pub(super) fn share_with_funders(position: &mut Position, state: &LoanLifecycle<
     position[Role::WrittenOff] -= with_written_off - with_waived;
 
     let compensated = product.compensation.as_ref().map_or(Money::ZERO, |compensation| {
-        // What of it is for fees and penalties is the bank's.
+        // Compensation for fees and penalties belongs to the bank.
         compensation.of(lost + written_off - recovered)
     });
     let stake = position[Role::Principal];

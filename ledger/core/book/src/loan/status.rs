@@ -1,188 +1,192 @@
-//! Why a loan command was refused, in checking order; the numbers are for ever.
+//! Statuses of loan commands, in the order they are checked. The numbers must never change.
 
 use crate::status::CreateTransferStatus;
 use fen_terms::{TermsStatus, named};
 
 named! {
-    /// The answer to one loan event. The first that applies, in this order, is the answer.
+    /// The result of one loan event: the first status that applies, in this order.
     LoanStatus: u16 {
-        /// Another member of the chain was refused.
+        /// Another member of the chain was rejected.
         LinkedEventFailed = 10, "linked_event_failed";
-        /// Zero names nothing.
+        /// Zero is not a valid id.
         IdMustNotBeZero = 20, "id_must_not_be_zero";
-        /// What the bank itself posts has these ids.
+        /// The id is reserved for the bank's own postings.
         IdMustNotBeTheBanksOwn = 25, "id_must_not_be_the_banks_own";
         /// The largest id is reserved.
         IdMustNotBeIntMax = 30, "id_must_not_be_int_max";
-        /// The id was taken by another op.
+        /// The id is already used by a different operation.
         ExistsWithDifferentOp = 31, "exists_with_different_op";
-        /// The id was taken for another loan.
+        /// The id is already used for a different loan.
         ExistsWithDifferentLoanId = 32, "exists_with_different_loan_id";
-        /// ... of another product.
+        /// The id is already used with a different product.
         ExistsWithDifferentProductId = 33, "exists_with_different_product_id";
-        /// ... through another account.
+        /// The id is already used with a different account.
         ExistsWithDifferentAccountId = 34, "exists_with_different_account_id";
-        /// ... over another amount.
+        /// The id is already used with a different amount.
         ExistsWithDifferentAmount = 35, "exists_with_different_amount";
-        /// ... as of another day.
+        /// The id is already used with a different effective date.
         ExistsWithDifferentEffectiveOn = 36, "exists_with_different_effective_on";
-        /// ... with other terms of its own.
+        /// The id is already used with different loan terms.
         ExistsWithDifferentTerms = 37, "exists_with_different_terms";
-        /// ... with another decision, model, score, region, first-time mark or collateral.
+        /// The id is already used with a different decision, model, score, region, first-time flag or
+        /// collateral.
         ExistsWithDifferentFacts = 38, "exists_with_different_facts";
-        /// The id is taken by a transfer.
+        /// The id is already used by a transfer.
         ExistsWithDifferentFields = 40, "exists_with_different_fields";
-        /// ... going elsewhere where it is in advance.
+        /// The id is already used with a different allocation of advance payments.
         ExistsWithDifferentInAdvance = 41, "exists_with_different_in_advance";
-        /// ... of another kind of charge.
+        /// The id is already used with a different kind of charge.
         ExistsWithDifferentKind = 42, "exists_with_different_kind";
-        /// ... due on another day.
+        /// The id is already used with a different due date.
         ExistsWithDifferentDueOn = 43, "exists_with_different_due_on";
-        /// ... of another event.
+        /// The id is already used with a different target event.
         ExistsWithDifferentEventId = 44, "exists_with_different_event_id";
-        /// ... to another day, rate or number of instalments.
+        /// The id is already used with a different date, rate or number of instalments.
         ExistsWithDifferentSchedule = 45, "exists_with_different_schedule";
-        /// ... to another buyer.
+        /// The id is already used with a different buyer.
         ExistsWithDifferentOwner = 46, "exists_with_different_owner";
-        /// The very same event was taken before.
+        /// An identical event was already accepted.
         Exists = 50, "exists";
-        /// The id was refused for good: what the refusal depended on may change, the answer does not.
+        /// The id was permanently rejected. The result stays the same even if the cause of the rejection
+        /// changes.
         IdAlreadyFailed = 55, "id_already_failed";
-        /// Nothing to move.
+        /// The amount is zero.
         AmountMustNotBeZero = 60, "amount_must_not_be_zero";
-        /// More than a loan may be.
+        /// The amount exceeds the maximum for a loan.
         AmountTooLarge = 70, "amount_too_large";
-        /// Not a day, or far from any.
+        /// The date is invalid or far out of range.
         DateOutOfRange = 80, "date_out_of_range";
-        /// Events do not come from the future.
+        /// The effective date is in the future.
         EffectiveOnMustNotFollowBusinessDate = 90, "effective_on_must_not_follow_business_date";
-        /// The accounts of that month or quarter are closed.
+        /// The accounting month or quarter is closed.
         PeriodIsClosed = 95, "period_is_closed";
-        /// No such product.
+        /// The product does not exist.
         ProductNotFound = 100, "product_not_found";
-        /// The product is not in force here: an account is open under the id of one of its control accounts.
+        /// The product is not active here, because an account already exists with the id of one of its
+        /// control accounts.
         ControlAccountExists = 105, "control_account_exists";
-        /// The stop switch is on.
+        /// The product's stop switch is on.
         ProductStopped = 110, "product_stopped";
-        /// No such loan.
+        /// The loan does not exist.
         LoanNotFound = 120, "loan_not_found";
-        /// A line is opened once.
+        /// The credit line is already open.
         LoanExists = 125, "loan_exists";
-        /// A further draw must be of the loan's own product.
+        /// A further draw must use the loan's product.
         LoanHasDifferentProduct = 130, "loan_has_different_product";
-        /// A further draw must go to the loan's own account.
+        /// A further draw must go to the loan's account.
         LoanHasDifferentAccount = 140, "loan_has_different_account";
-        /// No such account.
+        /// The account does not exist.
         AccountNotFound = 150, "account_not_found";
-        /// Money in another currency.
+        /// The account is in a different currency.
         AccountHasDifferentLedger = 160, "account_has_different_ledger";
-        /// A product's control accounts are moved by what its loans come to, and are nobody's to pay from or to.
+        /// A product's control accounts are posted to only by its loans and cannot be payer or payee.
         AccountIsAControlAccount = 165, "account_is_a_control_account";
-        /// The account takes no transfer.
+        /// The account is closed and accepts no transfers.
         AccountAlreadyClosed = 170, "account_already_closed";
-        /// Before the first draw there is no loan.
+        /// The event is dated before the first draw.
         EventMustNotPrecedeDisbursement = 180, "event_must_not_precede_disbursement";
-        /// Everything is paid.
+        /// The loan is fully repaid.
         LoanClosed = 190, "loan_closed";
-        /// It was given up; what still comes is a recovery.
+        /// The loan was written off; further receipts are recoveries.
         LoanWrittenOff = 200, "loan_written_off";
-        /// There is nothing to recover before a write-off.
+        /// A recovery requires a prior write-off.
         LoanNotWrittenOff = 210, "loan_not_written_off";
-        /// It can be charged off once.
+        /// A loan can be charged off only once.
         LoanAlreadyChargedOff = 220, "loan_already_charged_off";
-        /// It belongs to someone else from that day on.
+        /// The loan has been sold as of that day.
         LoanSold = 230, "loan_sold";
-        /// Funders have a share in it: what they have at stake can't be sold with it.
+        /// The loan has funders, whose stakes cannot be sold with it.
         LoanHasFunders = 235, "loan_has_funders";
-        /// The event to reverse or waive isn't there.
+        /// The event to reverse or waive does not exist.
         EventNotFound = 240, "event_not_found";
         /// The event belongs to another loan.
         EventHasDifferentLoan = 250, "event_has_different_loan";
-        /// A reversal can't be reversed, nor a waiver, nor a write-off: only money that came or went, and charges.
+        /// Only receipts, payouts and charges can be reversed; reversals, waivers and write-offs cannot.
         EventNotReversible = 260, "event_not_reversible";
-        /// Something was drawn of the line.
+        /// The credit line has already been drawn on.
         LineDrawn = 265, "line_drawn";
-        /// It was reversed before.
+        /// The event was already reversed.
         EventAlreadyReversed = 270, "event_already_reversed";
-        /// What came after it would not hold without it, such as a recovery without its write-off.
+        /// Later events depend on this one, as a recovery depends on its write-off.
         LaterEventsRestOnIt = 275, "later_events_rest_on_it";
-        /// The event to waive isn't a charge.
+        /// The event to waive is not a charge.
         ChargeNotFound = 280, "charge_not_found";
-        /// Nothing of the charge is unpaid.
+        /// The charge is fully paid.
         ChargeAlreadyPaid = 290, "charge_already_paid";
-        /// More than is owed of that kind.
+        /// The amount exceeds what is owed for that component.
         ExceedsOwed = 295, "exceeds_owed";
-        /// There is no overpaid balance so large.
+        /// The amount exceeds the overpaid balance.
         ExceedsOverpaid = 300, "exceeds_overpaid";
-        /// More than was ever repaid.
+        /// The amount exceeds the total repaid.
         ExceedsRepaid = 310, "exceeds_repaid";
-        /// More than was written off.
+        /// The amount exceeds the amount written off.
         ExceedsWrittenOff = 320, "exceeds_written_off";
-        /// The product takes only the whole loan early.
+        /// The product allows early repayment only in full.
         OnlyFullSettlement = 330, "only_full_settlement";
-        /// No instalment is due on the day that is to move.
+        /// No instalment is due on the date to be moved.
         NoInstalmentDueThatDay = 340, "no_instalment_due_that_day";
-        /// Due days must rise.
+        /// Due dates must be in ascending order.
         DueDatesMustRise = 350, "due_dates_must_rise";
-        /// Beyond the calendar.
+        /// The due date is outside the supported calendar.
         DueDateOutOfRange = 360, "due_date_out_of_range";
-        /// More instalments are past already.
+        /// The number of instalments does not exceed the number already past.
         PeriodsMustExceedPast = 370, "periods_must_exceed_past";
-        /// A bare list of due days can't be stretched.
+        /// An explicit list of due dates cannot be extended without a period.
         PeriodMustBeKnown = 380, "period_must_be_known";
-        /// There is nothing left to spread anew.
+        /// There is no debt left to reschedule.
         NothingOwed = 385, "nothing_owed";
-        /// What is to fall away was paid in advance.
+        /// Instalments that would be removed were paid in advance.
         InstalmentsPaidInAdvance = 390, "instalments_paid_in_advance";
-        /// Reschedules name a day pair, a rate or a count, or a first due day with a count: one of these.
+        /// A reschedule must specify exactly one of: a pair of dates, a rate, a count, or a first due date
+        /// with a count.
         RescheduleMustNameOne = 400, "reschedule_must_name_one";
-        /// The product fixes a term that the loan states otherwise.
+        /// The loan specifies a different value for a term that the product fixes.
         TermFixedByProduct = 410, "term_fixed_by_product";
-        /// Neither product nor loan states a term.
+        /// Neither the product nor the loan specifies a required term.
         TermMissing = 420, "term_missing";
-        /// Below the product's smallest loan.
+        /// The amount is below the product's minimum.
         AmountBelowProductMinimum = 430, "amount_below_product_minimum";
-        /// Above the product's largest loan.
+        /// The amount is above the product's maximum.
         AmountAboveProductMaximum = 440, "amount_above_product_maximum";
-        /// Outside the product's terms.
+        /// The number of periods is outside the product's range.
         PeriodsOutsideProduct = 450, "periods_outside_product";
-        /// Outside the product's band.
+        /// The rate is outside the product's range.
         RateOutsideProduct = 460, "rate_outside_product";
-        /// The region isn't served.
+        /// The product does not serve the region.
         RegionNotServed = 470, "region_not_served";
         /// The product has ended.
         ProductEnded = 480, "product_ended";
-        /// The product has as many borrowers as it may.
+        /// The product has reached its maximum number of borrowers.
         ExceedsBorrowers = 490, "exceeds_borrowers";
-        /// All loans of the product together would be too much.
+        /// The product's total exposure would exceed its limit.
         ExceedsExposure = 500, "exceeds_exposure";
-        /// All loans of the borrower together would be too much.
+        /// The borrower's total exposure would exceed its limit.
         ExceedsExposurePerBorrower = 510, "exceeds_exposure_per_borrower";
-        /// The customer's record says that he is blocked, dead or gone.
+        /// The customer is blocked, deceased or closed.
         CustomerMayNotBorrow = 512, "customer_may_not_borrow";
-        /// ... or how much he may owe on accounts and loans together.
+        /// The customer's combined debt on accounts and loans would exceed their limit.
         ExceedsCustomerOwedMax = 514, "exceeds_customer_owed_max";
-        /// More than the line has left.
+        /// The amount exceeds the undrawn part of the credit line.
         ExceedsLine = 520, "exceeds_line";
-        /// The product allows only so many draws of a loan.
+        /// The loan has reached the product's maximum number of draws.
         ExceedsDraws = 525, "exceeds_draws";
         /// The account would go below its limit.
         ExceedsCredits = 530, "exceeds_credits";
         /// The account would go above its limit.
         ExceedsDebits = 540, "exceeds_debits";
-        /// A balance would leave 128 bits.
+        /// A balance would overflow 128 bits.
         Overflows = 550, "overflows";
-        /// The day is closed already.
+        /// The day is already closed.
         DayAlreadyClosed = 560, "day_already_closed";
-        /// Days are closed one after the other.
+        /// Days must be closed in sequence.
         DayMustFollowBusinessDate = 570, "day_must_follow_business_date";
-        /// Done.
+        /// The event was applied.
         Created = 0, "created";
     }
     others {
-        /// Who repays more than is due of a loan of his own may not pay so much; numbered from 20,000 on.
+        /// A borrower's repayment of more than is due failed a payment check. Numbered from 20,000.
         Payment(CreateTransferStatus) = 20_000;
-        /// The terms themselves can't be kept; numbered from 10,000 on.
+        /// The terms are invalid. Numbered from 10,000.
         Terms(TermsStatus) = 10_000;
     }
 }

@@ -1,8 +1,10 @@
-//! Third parties who bear a part: of the interest (a subsidy), or of the loss (a compensation of risk), within caps.
+//! Third parties that cover part of the interest (a subsidy) or of a loss (risk compensation), subject to
+//! caps.
 //!
-//! A subsidy lowers what the borrower owes: of each instalment's interest the party is billed its share, rounded down
-//! to the fen, until the borrower's cap is used up. A compensation is a share of what was written off, less what came
-//! back. What the parties pay goes over accounts of the bank's own; the control accounts say what they were billed.
+//! A subsidy reduces what the borrower owes: the party is billed its share of each instalment's interest,
+//! rounded down to the fen, until the borrower's cap is exhausted. A compensation is a share of the amount
+//! written off, net of recoveries. The parties pay through the bank's internal accounts; the control accounts
+//! show what they were billed.
 
 use super::accrual;
 use super::lifecycle::LoanLifecycle;
@@ -13,32 +15,32 @@ use crate::behaviour::Behaviour;
 use fen_terms::{Day, Percent, Rate, RateBasis};
 use num_rational::BigRational;
 
-/// A share of interest that somebody else pays.
+/// A share of interest that a third party pays.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Subsidy {
-    /// The client's own name of who pays it.
+    /// The client-defined id of the paying party.
     pub party: u128,
-    /// So many percentage points a year.
+    /// The subsidy in percentage points per year.
     pub points: Percent,
-    /// But at most this share of the contract's interest, in per cent.
+    /// The maximum share of the contractual interest, in per cent.
     pub share_max: Percent,
-    /// And at most so much for a borrower, over all loans of the product; `None` is no cap.
+    /// The cap per borrower across all loans of the product; `None` for no cap.
     pub borrower_max: Option<Money>,
 }
 
-/// A share of loss that somebody else makes good.
+/// A share of a loss that a third party compensates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Compensation {
-    /// The client's own name of who pays it.
+    /// The client-defined id of the paying party.
     pub party: u128,
     /// The share, in per cent.
     pub share: Percent,
-    /// At most so much for a loan; `None` is no cap.
+    /// The cap per loan; `None` for no cap.
     pub loan_max: Option<Money>,
 }
 
 impl Subsidy {
-    /// The share of interest at a rate that the party bears.
+    /// Returns the fraction of interest that the party pays at a given rate.
     pub(super) fn fraction(&self, rate: Rate, year_days: u64) -> BigRational {
         let percent = |percent: Percent| accrual::ratio(percent.numerator(), percent.denominator());
         let days = match rate.basis {
@@ -54,7 +56,7 @@ impl Subsidy {
 }
 
 impl Compensation {
-    /// What is billed of a loss.
+    /// Returns the amount billed for a loss.
     pub(super) fn of(&self, loss: Money) -> Money {
         let part = share_of(loss.or_zero(), self.share);
         self.loan_max.map_or(part, |cap| part.min(cap))
@@ -62,8 +64,8 @@ impl Compensation {
 }
 
 impl LoanLifecycle<'_> {
-    /// Gives each row the part of its interest that the party bears, in order of the due days, within the loan's room.
-    /// What was paid before by the borrower stays paid.
+    /// Assigns each row the subsidised part of its interest, in due date order, up to the loan's allowance.
+    /// Interest that the borrower has already paid stays paid.
     pub(super) fn subsidise(&mut self) {
         let Some(subsidy) = self.contract.subsidy else { return };
         let fraction = subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days());
@@ -78,8 +80,8 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// What the loan holds of its borrower's cap: what the party bears by its schedule, up to a write-off. Loans of earlier rules hold all
-    /// that they could ever claim.
+    /// Returns the part of the borrower's cap that this loan reserves: its scheduled subsidy up to any
+    /// write-off. Under earlier behaviour versions, a loan reserves the maximum that it could ever claim.
     pub(super) fn subsidy_reserved(&self) -> Money {
         let is_capped = self.contract.subsidy.is_some_and(|subsidy| subsidy.borrower_max.is_some());
         if !is_capped || self.contract.behaviour < Behaviour::FIFTH {
@@ -89,7 +91,8 @@ impl LoanLifecycle<'_> {
         self.rows.iter().filter(|row| row.due_on <= until).map(|row| row.subsidised).sum()
     }
 
-    /// What the party bears of interest that is about to be paid, beside what it bears of the rows due before.
+    /// Returns the subsidy on interest that is about to be paid, given the subsidy already used by earlier
+    /// rows.
     pub(super) fn subsidy_on(&self, interest: Money, rows_before: usize) -> Money {
         let Some(subsidy) = self.contract.subsidy else { return Money::ZERO };
         let fraction = subsidy.fraction(self.terms.rate, self.contract.terms.day_count.year_days());

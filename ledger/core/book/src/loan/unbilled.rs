@@ -1,22 +1,25 @@
-//! Interest that was earned and is not billed yet, of all loans of a product together.
+//! Accrued but unbilled interest, aggregated over all loans of a product.
 //!
-//! What a loan earns is [`Unbilled`]: a sum that bears so much for each tick from a day on (its principal in the period
-//! that runs, or where interest is fixed at the outset that interest), less what of its interest was recognised before
-//! its days had come. Loans with one rate and one clock are one line of [`Accruals`]: the sum of what they owe, and of
-//! what they owe times the ticks at which each began. So any day's interest of all of them is one multiplication,
-//! exact, and rounded once for the product, half to even; a day costs as much as there are rates, not loans.
+//! A loan's accrual is an [`Unbilled`]: a balance that accrues a fixed amount per tick from a given day (the
+//! principal of the current period or, if interest is fixed at origination, that interest), less any interest
+//! recognised in advance. Loans with the same rate and clock form one line of [`Accruals`], which stores the
+//! sum of their balances and the sum of each balance times its starting tick. The interest of all these loans
+//! on any day is thus one exact multiplication, rounded once per product, half to even. The cost of a day is
+//! proportional to the number of rates, not of loans.
 //!
-//! Loans enter, change and leave their line with the events and the wakings that change their positions. Day-end posts
-//! the difference to the day before: accrued interest against interest income. When a bill comes, its loan begins anew
-//! with nothing on the due day, so the accrual goes as the receivable comes. Between two day-ends the account stands as
-//! of the last one; an event that changes what its loan had earned by then (a settlement, a backdated draw, a write-off)
-//! posts that too, so that no interest is income twice.
+//! Loans enter, change and leave their line with the events and scheduled wake-ups that change their
+//! positions. Day-end posts the difference from the previous day as accrued interest against interest income.
+//! When an instalment is billed, its loan restarts from zero on the due date, so the receivable replaces the
+//! accrual. Between day-ends the account reflects the last day-end. An event that changes what its loan had
+//! earned by then (a settlement, a backdated draw, a write-off) also posts that difference, so that no
+//! interest is recognised twice.
 //!
-//! **Invariants.** The lines are the sum over all loans of what each of them is from its record or its fold; the audit
-//! adds them up again. A line whose sums are nothing is not kept. Loans in non-accrual, given up, sold or settled are in
-//! no line. Money is below 2^80, ticks below 2^27, loans fewer than 2^32: no sum passes 128 bits.
-//! **Deliberately absent.** Interest and fees for lateness: they are charged day by day, and in the positions.
-//! Tested in `tests/compact.rs` (compact states against the fold) and `tests/loan_model` (against a walk over every day).
+//! **Invariants.** The lines equal the sum of every loan's accrual, as derived from its record or its fold;
+//! the audit recalculates them. A line whose sums are zero is removed. Loans that are non-accrual, written
+//! off, sold or settled are in no line. Amounts are below 2^80, ticks below 2^27 and loans fewer than 2^32,
+//! so no sum overflows 128 bits. **Out of scope.** Penalty interest and late fees, which are charged daily
+//! and are part of the positions. Tested in `tests/compact.rs` (compact states against the fold) and
+//! `tests/loan_model` (against a day-by-day model).
 
 use super::accrual;
 use super::contract::InterestOn;
@@ -33,7 +36,7 @@ use num_rational::BigRational;
 use num_traits::Zero;
 use std::collections::BTreeMap;
 
-/// A sum that bears interest from a day on.
+/// A balance that accrues interest from a given day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct AccruingBalance {
     pub(crate) rate: TickRate,
@@ -41,18 +44,18 @@ pub(crate) struct AccruingBalance {
     pub(crate) from: Day,
 }
 
-/// What a loan earns before it is billed, until its next change.
+/// A loan's unbilled accrual, valid until the loan next changes.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct Unbilled {
-    /// Hardly a loan has more than this.
+    /// The first accruing balance. Few loans have more than one.
     balance: Option<AccruingBalance>,
     additional: Vec<AccruingBalance>,
-    /// Interest recognised before its days had come.
+    /// Interest recognised before it accrued.
     recognised_early: Money,
 }
 
 impl Unbilled {
-    /// Of one sum.
+    /// Creates an accrual with a single balance.
     pub(crate) fn of(balance: AccruingBalance, recognised_early: Money) -> Self {
         Self { balance: Some(balance), additional: Vec::new(), recognised_early }
     }
@@ -65,7 +68,8 @@ impl Unbilled {
         }
     }
 
-    /// Leaves the bank's part of what funders have a share in, of which so much interest was recognised.
+    /// Reduces the accrual of a funded loan to the bank's share. `recognised` is the interest recognised so
+    /// far.
     fn retain_bank_share(&mut self, recognised: Money, funders: &[Funder]) {
         for balance in self.balance.iter_mut().chain(&mut self.additional) {
             balance.sum = share(balance.sum, funders);
@@ -77,40 +81,40 @@ impl Unbilled {
         self.balance.iter().chain(&self.additional)
     }
 
-    /// Whether nothing of it was earned, or recognised ahead, when a day began.
+    /// Returns whether nothing had accrued or been recognised in advance at the start of a day.
     fn is_zero_on(&self, day: Day) -> bool {
         self.recognised_early.is_zero() && self.all().all(|balance| balance.from == day)
     }
 }
 
-/// Loans with one rate and one clock.
+/// The aggregate of the loans with the same rate and clock.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct AccrualLine {
-    /// What bears.
+    /// The sum of the accruing balances.
     pub(crate) sum: i128,
-    /// Each times the ticks at which it began to.
+    /// The sum of each balance times its starting tick.
     pub(crate) ticks: i128,
 }
 
-/// The interest of a product's loans that is not billed yet.
+/// The unbilled interest of a product's loans.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct Accruals {
     pub(crate) lines: BTreeMap<TickRate, AccrualLine>,
-    /// Interest recognised before its days had come.
+    /// Interest recognised before it accrued.
     pub(crate) recognised_early: Money,
-    /// What of it stands in the general ledger.
+    /// The amount posted to the general ledger.
     pub(crate) posted: Money,
-    /// What else stands there: of loans that another shard has now.
+    /// The additional posted amount for loans that have moved to another shard.
     pub(crate) posted_for_moved_loans: Money,
 }
 
 impl Accruals {
-    /// Whether nothing runs and nothing is posted.
+    /// Returns whether nothing is accruing and nothing is posted.
     pub(crate) fn is_idle(&self) -> bool {
         self.lines.is_empty() && self.recognised_early.is_zero() && self.posted.is_zero()
     }
 
-    /// A loan that was one thing is another.
+    /// Replaces a loan's accrual `before` with `after`.
     pub(crate) fn replace(&mut self, before: &Unbilled, after: &Unbilled) {
         if before == after {
             return;
@@ -124,7 +128,7 @@ impl Accruals {
         self.recognised_early += after.recognised_early - before.recognised_early;
     }
 
-    /// Adds those of other loans.
+    /// Merges the accruals of other loans.
     pub(crate) fn include(&mut self, other: &Self) {
         for (rate, line) in &other.lines {
             self.add_line(*rate, *line);
@@ -132,7 +136,8 @@ impl Accruals {
         self.recognised_early += other.recognised_early;
     }
 
-    /// By how much the sums as of a day change, to the fen, when a loan that was one thing is another.
+    /// Returns the change in the total as of a day, rounded to the fen, if a loan's accrual changes from
+    /// `before` to `after`.
     pub(crate) fn change(&self, before: &Unbilled, after: &Unbilled, day: Day) -> Money {
         let is_equivalent = before == after || (before.is_zero_on(day) && after.is_zero_on(day));
         if is_equivalent {
@@ -165,7 +170,8 @@ impl Accruals {
         }
     }
 
-    /// What was earned before a day began and is not billed, less what was recognised ahead, to the fen.
+    /// Returns the unbilled interest accrued by the start of a day, less interest recognised in advance,
+    /// rounded to the fen.
     pub(crate) fn as_of(&self, day: Day) -> Money {
         let exact = self.exact_as_of(day);
         let magnitude = if exact < BigRational::zero() { -&exact } else { exact.clone() };
@@ -174,7 +180,7 @@ impl Accruals {
         if exact < BigRational::zero() { -rounded } else { rounded }
     }
 
-    /// The same, exactly.
+    /// Returns the same amount without rounding.
     pub(crate) fn exact_as_of(&self, day: Day) -> BigRational {
         let mut exact = -accrual::exact(self.recognised_early);
         for (rate, line) in &self.lines {
@@ -190,7 +196,7 @@ fn to_rational(number: impl Into<BigInt>) -> BigRational {
 }
 
 impl LoanLifecycle<'_> {
-    /// What the loan earns as of a day before it is billed.
+    /// Returns the loan's unbilled accrual as of a day.
     pub(crate) fn unbilled(&self, product: &Product, as_of: Day) -> Unbilled {
         let is_derecognised = self.written_off_on.is_some() || self.charged_off.is_some() || self.sold.is_some();
         let is_settled = self.is_settled_early || !self.outstanding().total().is_positive();
@@ -205,20 +211,21 @@ impl LoanLifecycle<'_> {
         unbilled
     }
 
-    /// Interest that the days before a day have earned and no bill has asked for, less what was recognised ahead, to the fen.
+    /// Returns the unbilled interest accrued before a day, less interest recognised in advance, rounded to
+    /// the fen.
     pub(super) fn accrued_by(&self, day: Day) -> Money {
         let mut accruals = Accruals::default();
         accruals.replace(&Unbilled::default(), &self.gross_unbilled(day));
         accruals.as_of(day)
     }
 
-    /// What bears interest in the periods that run, of all parties together.
+    /// Returns the balances that accrue in the current periods, for all parties combined.
     fn gross_unbilled(&self, as_of: Day) -> Unbilled {
         let mut unbilled = Unbilled::default();
         let instalments = || self.rows.iter().filter(|row| row.kind == RowKind::Instalment);
         let grace = self.grace_of_instalments();
         if let Some(current) = instalments().position(|row| row.due_on > as_of) {
-            // Interest that grace withholds is billed with the first instalment after it.
+            // Interest deferred by a grace period is billed with the first instalment after it.
             let schedule_start = self.schedule_start_for(current).instalments;
             let is_withheld = current.saturating_sub(schedule_start) <= usize::from(grace.interest);
             let first = if is_withheld { schedule_start } else { current };
@@ -229,7 +236,8 @@ impl LoanLifecycle<'_> {
         let current = instalments().find(|row| row.due_on > as_of).map(|row| row.key);
         for row in self.rows.iter().filter(|row| row.due_on > as_of) {
             unbilled.recognised_early += row.paid.interest + row.waived.interest - row.interest_settled;
-            // What is carried to later instalments is interest of periods that are not over. Earlier rules took it for earned.
+            // Interest carried to later instalments belongs to periods that have not ended. Earlier behaviour
+            // versions treated it as earned.
             if Some(row.key) == current || self.posting_behaviour < Behaviour::FIFTH {
                 unbilled.recognised_early -= row.interest_carried;
             }
@@ -240,8 +248,8 @@ impl LoanLifecycle<'_> {
         unbilled
     }
 
-    /// Adds the sums that bear the interest of an instalment, each from its first day on; one that bears no more counts
-    /// against itself from then on.
+    /// Adds the balances that accrue an instalment's interest, each from its first day. A balance that stops
+    /// accruing is offset by a negative balance from that day.
     fn add_accruing_balances(&self, row: &Row, as_of: Day, unbilled: &mut Unbilled) {
         let Some(span) = &row.span else { return };
         let mut accruing: Vec<(AccruingBalance, Day)> = Vec::new();

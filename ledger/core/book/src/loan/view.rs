@@ -1,4 +1,4 @@
-//! What a look-up shows of a loan, as of the business date.
+//! The result of a loan lookup, as of the business date.
 
 use super::classes::Class;
 use super::cost::contractual_cash_flows;
@@ -14,29 +14,29 @@ use crate::accounts::Accounts;
 use crate::quantity::{AccountId, Amount};
 use fen_terms::{AnnualCost, Day, Rate};
 
-/// What state a loan is in; the first that applies.
+/// The state of a loan: the first variant that applies.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum LoanState {
-    /// A line that nothing was drawn of yet.
+    /// A credit line that has not been drawn on yet.
     Approved,
-    /// A line whose opening was taken back.
+    /// A credit line whose opening was reversed.
     Cancelled,
-    /// It belongs to someone else.
+    /// The loan was sold.
     Sold,
-    /// What was outstanding is given up.
+    /// The outstanding balance was written off.
     WrittenOff,
-    /// It is no asset any more, but is still owed.
+    /// The loan is no longer an asset but is still owed.
     ChargedOff,
     /// The borrower paid more than was owed.
     Overpaid,
-    /// Everything is paid.
+    /// The loan is fully repaid.
     Closed,
-    /// Something is owed.
+    /// The loan has an outstanding balance.
     Active,
 }
 
 impl LoanState {
-    /// The name that people and programs read.
+    /// Returns the name used in output and APIs.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Approved => "approved",
@@ -51,81 +51,86 @@ impl LoanState {
     }
 }
 
-/// What was given up of a loan.
+/// The details of a loan's charge-off or write-off.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct GivenUp {
-    /// The day.
+    /// The date of the charge-off or write-off.
     pub on: Day,
-    /// What was owed then.
+    /// The amounts owed on that date.
     pub parts: Parts,
-    /// What has come back since.
+    /// The amount recovered since.
     pub recovered: Money,
 }
 
 /// A loan, as of the business date.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoanView {
-    /// Who it is.
+    /// The loan's id.
     pub id: LoanId,
-    /// Its product.
+    /// The loan's product.
     pub product_id: ProductId,
-    /// The product's version that it was made under.
+    /// The product version that the loan was originated under.
     pub product_version: u32,
-    /// Whether its product lets a collection take all it asks for or nothing.
+    /// Whether the product makes collections all-or-nothing.
     pub collects_in_full: bool,
     /// The borrower's account.
     pub account_id: AccountId,
-    /// The day of asking.
+    /// The business date of the lookup.
     pub as_of: Day,
-    /// Its state.
+    /// The loan's state.
     pub state: LoanState,
-    /// The line, where it is one.
+    /// The credit limit, if the loan is a credit line.
     pub line: Option<Money>,
-    /// What was paid out.
+    /// The total disbursed.
     pub drawn: Money,
-    /// What is owed, by component.
+    /// The outstanding amounts, by component.
     pub outstanding: Parts,
-    /// What of that is past due.
+    /// The past-due part of the outstanding amounts.
     pub overdue: Parts,
-    /// What was paid, by component.
+    /// The amounts paid, by component.
     pub paid: Parts,
-    /// What was paid too much.
+    /// The overpaid balance.
     pub overpaid: Money,
-    /// What settles it today.
+    /// The amount that settles the loan today.
     pub payoff: Money,
-    /// Interest of the period under way up to today, not billed yet.
+    /// The unbilled interest of the current period up to today.
     pub accrued: Money,
-    /// What of `outstanding` is owed today, as `payoff` asks for it: without the interest and fees of days to come.
+    /// The part of `outstanding` that is owed today, as included in `payoff`: without future interest and
+    /// fees.
     pub owed_today: Parts,
-    /// Its rate today.
+    /// The current rate.
     pub rate: Rate,
-    /// What the borrower gets (negative) and pays as agreed, each on its day: see [`Self::annual_cost`].
+    /// The contractual cash flows by date, negative for amounts that the borrower receives: see
+    /// [`Self::annual_cost`].
     pub payments_agreed: Vec<(Day, Money)>,
-    /// What was charged off or written off, if it was.
+    /// The charge-off or write-off, if any.
     pub given_up: Option<GivenUp>,
-    /// The first day on which it is watched no more, if it was spread anew and pays in time until then.
+    /// For a restructured loan, the first day after its observation period, provided that it pays on time
+    /// until then.
     pub watched_until: Option<Day>,
-    /// Days past due, class and stage. A loan that was written off is a loss, as many days past due as it was then.
+    /// Days past due, class and stage. A written-off loan is classed as a loss, with its days past due at the
+    /// write-off.
     pub standing: Classification,
-    /// The buyer, if it was sold.
+    /// The buyer, if the loan was sold.
     pub owner: Option<u128>,
-    /// What is kept with it.
+    /// The metadata stored with the loan.
     pub facts: Facts,
-    /// The schedule as it lives; of a line that nothing was drawn of yet, as it would be.
+    /// The current schedule or, for an undrawn credit line, the projected schedule.
     pub rows: Vec<Row>,
-    /// What each event did.
+    /// The effect of each event.
     pub effects: Vec<(EventId, Effect)>,
 }
 
 impl LoanView {
-    /// How much one of its events moved, if it was taken.
+    /// Returns the amount that an event moved, if the event was accepted.
     pub fn moved_by(&self, event: EventId) -> Option<Amount> {
         let (_, effect) = self.effects.iter().find(|(id, _)| *id == event)?;
         Some((effect.parts.total() + effect.overpaid).or_zero().to_amount())
     }
 
-    /// What the loan costs a year as agreed, if something is lent and no less is paid back: the internal rate of all that
-    /// the borrower pays when he pays each instalment on its day, fees included, penalties not.
+    /// Returns the contractual annual cost, provided that something is lent and at least as much is repaid.
+    /// This is the internal rate of return of the borrower's payments if every instalment is paid on time,
+    /// including fees and excluding penalties.
     pub fn annual_cost(&self) -> Option<AnnualCost> {
         let payments: Vec<(Day, i128)> =
             self.payments_agreed.iter().map(|(on, amount)| (*on, amount.get())).collect();
@@ -134,7 +139,7 @@ impl LoanView {
 }
 
 impl Loans {
-    /// A loan as of the business date, if there is one of that id.
+    /// Returns the loan with this id as of the business date, if it exists.
     pub fn view(&self, id: LoanId, accounts: &Accounts) -> Option<LoanView> {
         let loan = &*self.loan(id, accounts)?;
         let folded = self.life(loan);
@@ -187,20 +192,20 @@ impl Loans {
     }
 }
 
-/// What was owed when the loan was first charged off or written off: what days to come would have borne was not.
+/// Returns the amounts owed when the loan was first charged off or written off, excluding future interest.
 fn write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<GivenUp> {
     let sort_key = |event: &Event| (event.takes_effect_on(), event.sequence);
     let is_write_off = |event: &&Event| matches!(event.kind, EventKind::ChargeOff | EventKind::WriteOff);
     let first = loan.events.iter().filter(is_write_off).map(sort_key).min()?;
     let before: Vec<Event> = loan.events.iter().filter(|event| sort_key(event) < first).cloned().collect();
     let folded = LoanLifecycle::fold(&loan.contract, &before, first.0).ok()?;
-    // What comes in after a charge-off pays instalments, after a write-off none.
+    // Receipts after a charge-off pay instalments; receipts after a write-off do not.
     let paid: Parts = current.rows.iter().map(|row| row.paid).sum();
     let since = current.charged_off.as_ref().map_or(Money::ZERO, |before| (paid - before.paid).total());
     Some(GivenUp { on: first.0, parts: folded.owed_on_settlement(first.0), recovered: since + current.recovered })
 }
 
-/// How a loan stands; one that was written off as on that day, and a loss.
+/// Returns the loan's delinquency status. A written-off loan is reported as a loss, as of the write-off date.
 fn reported_status(folded: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Classification {
     let Some(on) = folded.written_off_on else { return classify(folded, product, as_of) };
     let was_past_due = |row: &&Row| row.due_on < on && row.written_off.total().is_positive();
@@ -209,7 +214,7 @@ fn reported_status(folded: &LoanLifecycle<'_>, product: &Product, as_of: Day) ->
     Classification { days_past_due, class: Class::Loss, stage: 3, is_non_accrual: false }
 }
 
-/// What an approved loan will owe, were its line drawn in full on the day it was opened.
+/// Returns the schedule that an approved loan would have if its line were fully drawn on its opening date.
 fn planned_rows(loan: &Loan) -> Vec<Row> {
     let Some(amount) = loan.line else { return Vec::new() };
     let kind = EventKind::Disburse { amount };

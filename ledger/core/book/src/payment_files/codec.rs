@@ -1,5 +1,5 @@
-//! Orders to the registry as bytes in the log, and the registry as bytes in a checkpoint: fields one after the other,
-//! little-endian, texts behind their length.
+//! Binary encoding of registry commands for the log, and of the registry for checkpoints. Fields are written
+//! in order, little-endian, with length-prefixed strings.
 
 use super::{
     Acceptance, BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, BatchState, BatchStatus,
@@ -23,7 +23,7 @@ const WAITS_FOR: u8 = 1;
 const DONE: u8 = 2;
 
 impl Writer {
-    /// A text that is far too long is cut: what is left of it is still refused as too long.
+    /// Truncates an extremely long string. The truncated string is still rejected as too long.
     fn text(&mut self, text: &str) {
         let text = &text[..text.floor_char_boundary(usize::from(u16::MAX))];
         self.u16(u16::try_from(text.len()).unwrap_or(u16::MAX));
@@ -73,7 +73,7 @@ impl Writer {
         self.u128(instruction.debit_account_id.get());
         self.u128(instruction.credit_account_id.get());
         self.u128(instruction.loan_id);
-        // No instruction is for nothing: zero is what is due.
+        // An instruction never has a zero amount, so zero encodes the amount due.
         self.u128(instruction.amount.unwrap_or_default().get());
         self.u32(instruction.ledger.get());
         self.i32(instruction.first_on.get());
@@ -95,7 +95,8 @@ impl Writer {
 impl Reader<'_> {
     fn text(&mut self) -> Option<String> {
         let count = usize::from(self.u16()?);
-        // A longer one may be in the log, where it is refused, but not without end.
+        // The log may contain a string over the limit, which is then rejected, but its length is still
+        // bounded.
         let bytes = (0..count).map(|_| self.u8()).collect::<Option<Vec<u8>>>()?;
         String::from_utf8(bytes).ok()
     }
@@ -180,7 +181,7 @@ impl Reader<'_> {
 }
 
 impl BatchOrder {
-    /// The order's bytes.
+    /// Encodes the command.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         match self {
@@ -227,10 +228,10 @@ impl BatchOrder {
         writer.bytes
     }
 
-    /// The order of some bytes.
+    /// Decodes a command.
     ///
     /// # Errors
-    /// In words, where they are none of this release.
+    /// Returns an error message if the bytes are not a command that this release supports.
     pub fn decode(bytes: &[u8]) -> Result<Self, String> {
         let mut reader = Reader::new(bytes);
         let command = Self::read(&mut reader);
@@ -267,7 +268,7 @@ impl BatchOrder {
 }
 
 impl BatchReply {
-    /// The reply's bytes, for the way between two nodes.
+    /// Encodes the reply for transmission between nodes.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         writer.u64(self.outcome.timestamp.get());
@@ -278,7 +279,7 @@ impl BatchReply {
         writer.bytes
     }
 
-    /// The reply of some bytes, if they are one of this release.
+    /// Decodes a reply. Returns `None` if this release does not support it.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let mut reader = Reader::new(bytes);
         let timestamp = Timestamp::new(reader.u64()?);
@@ -289,7 +290,7 @@ impl BatchReply {
 }
 
 impl Batches {
-    /// The registry as bytes behind their count; none for an empty one.
+    /// Encodes the registry as a count followed by the entries. An empty registry encodes to no bytes.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         if *self == Self::default() {
@@ -306,7 +307,8 @@ impl Batches {
         writer.bytes
     }
 
-    /// What makes two registries equal: each file and what became of it, however often it was stopped on the way.
+    /// Feeds the bytes that determine whether two registries are equal: each file and its result, regardless
+    /// of how often it was interrupted.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         for entry in self.by_key.values() {
             let mut writer = Writer::default();
@@ -324,10 +326,10 @@ impl Batches {
         }
     }
 
-    /// The registry of some bytes; zeros behind it, up to the end of a page, are no part of it.
+    /// Decodes the registry, ignoring zero padding up to the end of a page.
     ///
     /// # Errors
-    /// In words, where they are not what [`Batches::to_bytes`] makes.
+    /// Returns an error message if the bytes were not produced by [`Batches::to_bytes`].
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, String> {
         if bytes.is_empty() {
             return Ok(Self::default());
@@ -343,7 +345,7 @@ impl Batches {
             let entry = reader.entry()?;
             batches.by_key.insert(entry.file.key, entry);
         }
-        // Nothing but the end of a page: there are no instructions.
+        // If only page padding remains, there are no standing instructions.
         if !reader.has_only_zeros() {
             batches.standing = reader.standing()?;
         }

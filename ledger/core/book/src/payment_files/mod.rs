@@ -1,13 +1,15 @@
-//! The registry of payment files: which were taken, from whom, whose release they wait for, and how far they are; and of
-//! standing instructions, of which further files are made (`standing.rs`).
+//! The payment file registry: accepted files, their senders, pending approvals and progress. It also holds
+//! standing instructions, from which further files are generated (`standing.rs`).
 //!
-//! It is part of the book, so it is durable with it, the same on every replica, and can't disagree with it. What an
-//! item came to is not here: that the item's own id says, for ever.
+//! The registry is part of the book, so it is equally durable, identical on every replica, and always
+//! consistent with the book. Item outcomes are not stored here: each can always be looked up by the item's
+//! own id.
 //!
-//! **Invariants.** A file is known by its key (initiating party and message id): under one key there is one content,
-//! by its SHA-256, that comes to one sum. Who submits a file that needs a release can't release it. A file that ended stays ended.
-//! **Limits.** [`BATCHES_MAX`] files, texts of [`TEXT_BYTES_MAX`] bytes. Deliberately absent: the file itself, items,
-//! and any clock but the log's stamps.
+//! **Invariants.** A file is identified by its key (initiating party and message id). Each key has one
+//! content, identified by its SHA-256, and one total. The submitter of a file that needs approval cannot
+//! approve it. A finished file stays finished. **Limits.** [`BATCHES_MAX`] files, and strings of
+//! [`TEXT_BYTES_MAX`] bytes. Deliberately not included: the file itself, its items, and any clock other than
+//! the log's timestamps.
 
 mod codec;
 mod standing;
@@ -28,176 +30,176 @@ use crate::quantity::{Amount, BusinessDate, LedgerCode, NANOSECONDS_PER_SECOND, 
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
-/// The most files that a registry keeps: at about 300 bytes each, some 300 MB.
+/// Maximum number of files in the registry. At about 300 bytes each, that is about 300 MB.
 pub const BATCHES_MAX: usize = 1 << 20;
 
-/// A file that was not heard of for so long was stopped: a run reports every second.
+/// A file with no progress report for this long counts as interrupted. A run reports every second.
 pub const PAUSE_NANOSECONDS: u64 = 10 * NANOSECONDS_PER_SECOND;
 
-/// The longest text of an entry, in bytes.
+/// Maximum length of a string in an entry, in bytes.
 pub const TEXT_BYTES_MAX: usize = 140;
 
-/// Whether a file is taken item by item.
+/// Whether a file's items are accepted individually or all or nothing.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub enum Acceptance {
-    /// Each item stands for itself.
+    /// Each item succeeds or fails independently.
     #[default]
     Items,
-    /// All items or none, in one linked command.
+    /// All or nothing, in one linked command.
     Whole,
-    /// All items or none, however many: all are reserved, then all posted or all voided.
+    /// All or nothing, for any number of items: all are reserved, then all are posted or all are voided.
     Held,
 }
 
-/// What becomes of the reservations of a file that is taken as a whole.
+/// The decision on the reservations of an all-or-nothing file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Decision {
-    /// All are posted.
+    /// Post them all.
     Post,
-    /// All are voided.
+    /// Void them all.
     Void,
 }
 
-/// A file, as its submitter describes it.
+/// A file's metadata, as provided by its submitter.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct BatchFile {
-    /// Names it for ever: derived from initiator and message id.
+    /// The permanent identifier, derived from the initiator and message id.
     pub key: u128,
-    /// The file's own name.
+    /// The file's message id.
     pub message_id: String,
-    /// Who made it.
+    /// The initiating party.
     pub initiator: String,
-    /// What form it has, such as `pain.001.001.09`.
+    /// The file format, such as `pain.001.001.09`.
     pub format: String,
-    /// Its SHA-256.
+    /// The SHA-256 of the content.
     pub content: [u8; 32],
-    /// Whether it is taken item by item.
+    /// Whether items are accepted individually or all or nothing.
     pub acceptance: Acceptance,
-    /// How many items it has.
+    /// Number of items.
     pub items: u64,
-    /// What they come to, in minor units, or of several currencies the control sum with five decimals; zero where some ask
-    /// for what will be due.
+    /// The total in minor units or, for several currencies, the control sum with five decimals. Zero if some
+    /// items request the amount due.
     pub sum: Amount,
     /// The currency, or zero where there are several.
     pub ledger: LedgerCode,
-    /// The first day on which something of it is to be done; zero is at once.
+    /// The earliest execution date of any item. Zero means immediately.
     pub first_on: BusinessDate,
-    /// Who brought it.
+    /// The submitting user.
     pub submitted_by: String,
-    /// Whether somebody else must release it.
+    /// Whether the file needs maker-checker approval.
     pub needs_release: bool,
 }
 
-/// How far a file is.
+/// A file's execution progress.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct BatchProgress {
-    /// Items looked at in the pass under way.
+    /// Items processed in the current pass.
     pub position: u64,
-    /// Items done.
+    /// Items executed.
     pub taken: u64,
-    /// What those moved, in the units of the file's sum.
+    /// The amount that they transferred, in the units of the file's total.
     pub taken_sum: Amount,
-    /// Items refused.
+    /// Items rejected.
     pub refused: u64,
 }
 
 /// A file in the registry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BatchEntry {
-    /// As it was submitted.
+    /// The file's metadata as submitted.
     pub file: BatchFile,
-    /// Where it stands.
+    /// The file's state.
     pub state: BatchState,
-    /// The next day on which something of it is to be done.
+    /// The next date on which items are due.
     pub next_on: BusinessDate,
-    /// Who released it; nobody, where that was not needed.
+    /// The approving user. Empty if no approval was needed.
     pub released_by: String,
-    /// Who cancelled it.
+    /// The cancelling user.
     pub cancelled_by: String,
-    /// How far it is.
+    /// Execution progress.
     pub progress: BatchProgress,
-    /// When it was taken.
+    /// The time the file was accepted.
     pub submitted_at: Timestamp,
-    /// When it last changed.
+    /// The time of the last change.
     pub changed_at: Timestamp,
-    /// Since when it goes without a pause.
+    /// The start of the current uninterrupted run.
     pub goes_since: Timestamp,
-    /// Where it was then: its rate is reckoned from there.
+    /// The position at that time, from which throughput is calculated.
     pub goes_from: u64,
 }
 
-/// What becomes of a file after a report.
+/// A file's next step after a progress report.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Next {
-    /// It goes on.
+    /// Execution continues.
     GoesOn,
-    /// Its further items are for a later day.
+    /// The remaining items are due on a later date.
     WaitsFor(BusinessDate),
-    /// Every item has its outcome.
+    /// Every item has an outcome.
     Done,
 }
 
-/// What is asked of the registry.
+/// A command to the registry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum BatchOrder {
-    /// Takes a file, or says that it was taken.
+    /// Registers a file, or reports that it is already registered.
     Enter(Box<BatchFile>),
-    /// Lets a file that awaits its release go on.
+    /// Approves a file that is awaiting approval.
     Release {
-        /// Which.
+        /// The file's key.
         key: u128,
-        /// Who says so.
+        /// The approving user.
         by: String,
     },
-    /// Stops a file where it is, for good.
+    /// Stops a file permanently at its current position.
     Cancel {
-        /// Which.
+        /// The file's key.
         key: u128,
-        /// Who says so.
+        /// The cancelling user.
         by: String,
     },
-    /// Says how far a file is.
+    /// Reports a file's progress.
     Report {
-        /// Which.
+        /// The file's key.
         key: u128,
-        /// How far.
+        /// The progress so far.
         progress: BatchProgress,
-        /// What becomes of it.
+        /// The file's next step.
         next: Next,
     },
-    /// Decides, once, what becomes of the reservations of a [`Acceptance::Held`] file.
+    /// Makes the one-time decision on the reservations of an [`Acceptance::Held`] file.
     Decide {
-        /// Which.
+        /// The file's key.
         key: u128,
-        /// All or none.
+        /// Whether to post or void all of them.
         decision: Decision,
     },
-    /// Takes a standing instruction.
+    /// Registers a standing instruction.
     Instruct(Box<Instruction>),
-    /// Cancels one: no day that has not begun is any of its days.
+    /// Cancels a standing instruction for all days that have not started yet.
     Withdraw {
-        /// Which.
+        /// The instruction's name.
         name: String,
-        /// Who says so.
+        /// The cancelling user.
         by: String,
     },
-    /// Begins a day, and all before it: what falls on them stands.
+    /// Starts a day and all earlier days, which fixes the instructions due on them.
     Begin {
-        /// Which.
+        /// The day to start.
         day: BusinessDate,
     },
 }
 
-/// The answer, with the entry as it then is, if there is one.
+/// The response to a registry command.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BatchReply {
-    /// Whether it was done, or why not.
+    /// Success, or the reason for rejection.
     pub outcome: Outcome<BatchStatus>,
-    /// The entry.
+    /// The entry after the command, if there is one.
     pub entry: Option<Box<BatchEntry>>,
 }
 
-/// See the module's words.
+/// The payment file registry. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Batches {
     by_key: BTreeMap<u128, BatchEntry>,
@@ -205,7 +207,8 @@ pub struct Batches {
 }
 
 impl BatchFile {
-    /// Whether both are one file: the same content, which comes to the same. Whether somebody has to release it hangs on that.
+    /// Returns whether both describe the same file: the same content and the same totals. The need for
+    /// approval depends on those.
     pub fn is_same_as(&self, other: &Self) -> bool {
         let identity = |file: &Self| (file.content, file.items, file.sum, file.ledger);
         identity(self) == identity(other)
@@ -213,7 +216,7 @@ impl BatchFile {
 }
 
 impl BatchOrder {
-    /// The file that it is about; zero where it is about instructions.
+    /// Returns the key of the file concerned, or zero for commands about standing instructions.
     pub fn key(&self) -> u128 {
         match self {
             Self::Enter(file) => file.key,
@@ -227,38 +230,39 @@ impl BatchOrder {
 }
 
 impl Batches {
-    /// A file, if it is known.
+    /// Returns the file with this key, if it is registered.
     pub fn get(&self, key: u128) -> Option<&BatchEntry> {
         self.by_key.get(&key)
     }
 
-    /// Files behind a key, by key.
+    /// Returns the files with keys greater than `key`, in key order.
     pub fn after(&self, key: u128) -> impl Iterator<Item = &BatchEntry> {
         self.by_key.range((Bound::Excluded(key), Bound::Unbounded)).map(|(_, entry)| entry)
     }
 
-    /// All files, by key.
+    /// Returns all files in key order.
     pub fn iter(&self) -> impl Iterator<Item = &BatchEntry> {
         self.by_key.values()
     }
 
-    /// Standing instructions.
+    /// Returns the standing instructions.
     pub fn standing(&self) -> &StandingInstructions {
         &self.standing
     }
 
-    /// What is wrong with the registry, in words; nothing where every entry keeps the rules.
+    /// Returns a message for each invariant violation. Empty if all entries are valid.
     pub fn audit(&self) -> Vec<String> {
         let files = self.by_key.iter().filter_map(|(key, entry)| entry.fault(*key));
         files.chain(self.standing.audit()).collect()
     }
 
-    /// Takes an order; refused, it changes nothing.
+    /// Applies a command. A rejected command changes nothing.
     pub fn take(&mut self, command: &BatchOrder, now: Timestamp) -> BatchReply {
         self.apply_with_behaviour(Behaviour::NEWEST, command, now)
     }
 
-    /// The same by the rules of a version, which differ in answers alone: what is taken is the same under all of them.
+    /// Applies a command under a given behaviour version. Versions differ only in the status returned, and
+    /// all accept the same commands.
     pub(crate) fn apply_with_behaviour(&mut self, version: Behaviour, command: &BatchOrder, now: Timestamp) -> BatchReply {
         let validate = self.validate(command, version);
         if validate.is_none() {
@@ -273,7 +277,7 @@ impl Batches {
         }
     }
 
-    /// The first rule that an order breaks, in the order of [`BatchStatus`].
+    /// Returns the first rule that a command violates, in the order of [`BatchStatus`].
     fn validate(&self, command: &BatchOrder, version: Behaviour) -> Option<BatchStatus> {
         let existing = self.by_key.get(&command.key());
         match command {
@@ -323,7 +327,8 @@ impl Batches {
                 }
                 let outcomes = progress.taken.saturating_add(progress.refused);
                 let outcomes_before = existing.progress.taken.saturating_add(existing.progress.refused);
-                // What was under way when a file was cancelled is done: its last report says where it stopped.
+                // Items that were in flight at cancellation still complete, and the final report records
+                // where the file stopped.
                 let is_final_report = existing.state == BatchState::Cancelled && outcomes > outcomes_before;
                 if existing.state.has_ended() && !is_final_report {
                     return Some(BatchStatus::AlreadyEnded);
@@ -364,7 +369,7 @@ impl Batches {
         (self.by_key.len() >= BATCHES_MAX).then_some(BatchStatus::TooManyBatches)
     }
 
-    /// Enters an order that no rule refused.
+    /// Commits a command that passed validation.
     fn commit(&mut self, command: &BatchOrder, now: Timestamp) {
         if self.standing.commit(command) {
             return;
@@ -398,7 +403,7 @@ impl Batches {
                 entry.released_by.clone_from(by);
             }
             BatchOrder::Cancel { by, .. } => {
-                // What may be reserved already has to be let go first; the last report ends it.
+                // Any existing reservations must be voided first. The final report then finishes the file.
                 let may_hold = entry.file.acceptance == Acceptance::Held && entry.state == BatchState::GoesOn;
                 entry.state = if may_hold { BatchState::Voids } else { BatchState::Cancelled };
                 entry.cancelled_by.clone_from(by);
@@ -430,7 +435,7 @@ impl Batches {
 }
 
 impl BatchEntry {
-    /// Which rule the entry under a key breaks, if any.
+    /// Returns the invariant that the entry under `key` violates, if any.
     pub fn fault(&self, key: u128) -> Option<String> {
         let (file, BatchProgress { position, taken: executed, refused: rejected, .. }) = (&self.file, self.progress);
         let outcomes = executed.saturating_add(rejected);

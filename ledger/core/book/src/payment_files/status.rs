@@ -1,78 +1,79 @@
-//! How the registry answers, and where a file stands. The numbers are for ever.
+//! Registry statuses and file states. The numeric values must never change.
 
 use fen_terms::named;
 
 named! {
-    /// The answer to an order to the registry, in checking order.
+    /// The result of a registry command, listed in the order of validation.
     BatchStatus: u16 {
-        /// Zero names nothing, nor does an empty message id.
+        /// The key is zero or the message id is empty.
         KeyMustNotBeZero = 10, "key_must_not_be_zero";
-        /// The message id was used for another file, or the same one was entered with another number of items, sum or currency.
+        /// The message id was used for another file, or the same file was registered with a different item
+        /// count, total or currency.
         ExistsWithDifferentContent = 20, "exists_with_different_content";
-        /// The same file was taken before.
+        /// The same file is already registered.
         Exists = 30, "exists";
-        /// There is nothing to do.
+        /// The file has no items.
         ItemsMustNotBeZero = 40, "items_must_not_be_zero";
-        /// A standing instruction says from whom to whom, how much and how often.
+        /// A standing instruction must specify the payer, payee, amount and frequency.
         InstructionIncomplete = 42, "instruction_incomplete";
-        /// What falls on that day stands: a standing instruction starts on a later one.
+        /// The instructions for that day are already fixed. A standing instruction must start on a later day.
         DayHasBegun = 44, "day_has_begun";
-        /// A file that somebody else must release tells who brought it.
+        /// A file that needs approval must name its submitter.
         SubmitterMustBeNamed = 50, "submitter_must_be_named";
         /// The registry is full.
         TooManyBatches = 60, "too_many_batches";
         /// No such file.
         NotFound = 70, "not_found";
-        /// It was released, needs no release, or has ended.
+        /// The file is already approved, needs no approval, or has finished.
         DoesNotAwaitRelease = 80, "does_not_await_release";
-        /// A release tells whose it is.
+        /// An approval must name the approver.
         ReleaserMustBeNamed = 90, "releaser_must_be_named";
-        /// Four eyes: who brought the file can't release it.
+        /// Maker-checker rule: the submitter cannot approve the file.
         ReleaserMustNotBeSubmitter = 100, "releaser_must_not_be_submitter";
-        /// Nothing of it may be done yet.
+        /// The file cannot be executed until it is approved.
         AwaitsRelease = 110, "awaits_release";
-        /// Only a file whose items are all reserved first is decided on.
+        /// Only a file whose items are all reserved first takes a decision.
         NotHeld = 114, "not_held";
-        /// All of it is being posted, or let go: it can't be cancelled any more.
+        /// The file is being posted or voided in full, and can no longer be cancelled.
         AlreadyDecided = 116, "already_decided";
-        /// It was done or cancelled before.
+        /// The file is already done or cancelled.
         AlreadyEnded = 120, "already_ended";
-        /// More outcomes than the file has items.
+        /// The report has more outcomes than the file has items.
         MoreThanItsItems = 130, "more_than_its_items";
-        /// Longer than a text may be.
+        /// A string exceeds the maximum length.
         TextTooLong = 140, "text_too_long";
-        /// Done.
+        /// Success.
         Created = 0, "created";
     }
 }
 
 named! {
-    /// Where a file stands.
+    /// The state of a file.
     BatchState: u16 {
-        /// Somebody other than who brought it must release it.
+        /// Awaiting approval by a user other than the submitter.
         AwaitsRelease = 1, "awaits_release";
-        /// It is being done, or was stopped in the middle and will be gone on with.
+        /// Executing, or interrupted and waiting to be resumed.
         GoesOn = 2, "goes_on";
-        /// Its further items are for a later day.
+        /// The remaining items are due on a later date.
         Waits = 3, "waits";
-        /// Every item has its outcome.
+        /// Every item has an outcome.
         Done = 4, "done";
-        /// It was stopped for good.
+        /// Permanently stopped.
         Cancelled = 5, "cancelled";
-        /// All of it is reserved and is being posted.
+        /// All items are reserved and are being posted.
         Posts = 6, "posts";
-        /// Not all of it could be reserved, or it was cancelled: what is reserved is being let go.
+        /// Some items could not be reserved or the file was cancelled, and the reservations are being voided.
         Voids = 7, "voids";
     }
 }
 
 impl BatchState {
-    /// Whether nothing more will come of it.
+    /// Returns whether the state is final.
     pub const fn has_ended(self) -> bool {
         matches!(self, Self::Done | Self::Cancelled)
     }
 
-    /// Whether it is decided what becomes of all its reservations.
+    /// Returns whether the decision on all of the file's reservations has been made.
     pub const fn is_decided(self) -> bool {
         matches!(self, Self::Posts | Self::Voids)
     }

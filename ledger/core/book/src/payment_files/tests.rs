@@ -1,4 +1,4 @@
-//! The registry order by order: what is refused, and where each file stands after it.
+//! Tests each registry command: what is rejected, and the resulting file state.
 
 use super::*;
 
@@ -47,7 +47,7 @@ fn same_content_requires_same_totals() {
         let legacy_reply = batches.apply_with_behaviour(Behaviour::FOURTH, &command, Timestamp::new(9));
         assert_eq!(legacy_reply.outcome.status, BatchStatus::Exists);
     }
-    // Who brings it again, and when, makes it no other file.
+    // A different submitter or date does not make it a different file.
     let resubmitted = BatchFile { submitted_by: by("bo"), first_on: BusinessDate::new(9), ..file(true) };
     assert_eq!(status(&mut batches, &register(resubmitted)), BatchStatus::Exists);
     assert_eq!(batches.get(7).map(|entry| &entry.file), Some(&file(false)));

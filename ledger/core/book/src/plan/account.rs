@@ -1,4 +1,4 @@
-//! Opening an account: the rules, in checking order.
+//! Validation rules for creating an account, in the order in which they are checked.
 
 use super::{AccountPlan, AccountRejected, TransferRequest, reject};
 use crate::account::{Account, AccountFlags};
@@ -10,7 +10,8 @@ use crate::plan::View;
 use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::status::{CreateAccountStatus as Status, CreateTransferStatus};
 
-/// One event of `create_accounts`, or of `open_accounts` with what that says more, with its stamp.
+/// One event of `create_accounts`, or of `open_accounts` with its additional fields, together with its
+/// timestamp.
 #[derive(Clone, Copy)]
 pub(crate) struct AccountRequest<'a> {
     pub(crate) account: &'a Account,
@@ -73,7 +74,8 @@ impl View<'_> {
         Ok(AccountPlan { account: opened, limit })
     }
 
-    /// What an opening asks for that the account which is there was not opened with: a program would take it for done.
+    /// Returns the first limit or opening balance in which a request differs from the existing account.
+    /// Otherwise a client would assume that it had been applied.
     fn opening_difference(
         &self,
         request: AccountRequest<'_>,
@@ -107,8 +109,8 @@ fn first_invalid_field(account: &Account) -> Option<Status> {
     rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status))
 }
 
-/// The first field in which a second opening differs from the first, or `exists` with the first one's stamp.
-/// `own` are marks of the book, which no client has asked for.
+/// Returns the first field in which a repeated request differs from the existing account, or `exists` with
+/// the original timestamp. `internal_flags` are set by the book, never by clients.
 fn account_exists(request: AccountRequest<'_>, existing: &Account, internal_flags: AccountFlags) -> AccountRejected {
     let account = request.account;
     let existing_flags = existing.flags.without(internal_flags);
@@ -127,7 +129,7 @@ fn account_exists(request: AccountRequest<'_>, existing: &Account, internal_flag
     }
 }
 
-/// Whether an account's flags give a limit something to bear on.
+/// Returns whether an account has a balance constraint flag for a limit to apply to.
 pub(crate) fn can_have_limit(account: &Account) -> bool {
     let limiting =
         AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS.with(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);

@@ -1,12 +1,16 @@
-//! What a client's transfer is held against beyond its two accounts, once these would take it; from the fifth behaviour on.
+//! Additional checks on a client's transfer after both accounts have accepted it. They apply from behaviour
+//! version 5.
 //!
-//! - A customer is one person: his state holds for accounts that are not under his record, too. Who set it may not see all of them.
-//! - An act of several transfers is taken back as a whole: an exchange of currencies by one linked chain that turns all of its legs round,
-//!   a sale of a receivable by an order that brings the part back with its price.
-//! - What the books post by themselves follows from terms, and nobody takes it back: the next day-end would go on from sums that are gone.
+//! - A customer's state also applies to their accounts that are not linked to their record, because the user
+//!   who set the state may not be able to see them all.
+//! - A multi-transfer operation is reversed as a whole: a currency exchange by one linked chain that reverses
+//!   all of its legs, and a receivable sale by an operation that returns the part together with its price.
+//! - Transfers that the ledger posts itself follow from terms and cannot be reversed, because the next
+//!   day-end would continue from totals that no longer hold.
 //!
-//! **Limits.** The legs of an exchange stand near each other in their chain ([`NEAR`]). Who holds what of a claim, the debtor's shard alone
-//! knows: only where it posts something is the sale seen.
+//! **Limits.** The legs of an exchange must be close together in their chain ([`LEG_DISTANCE_MAX`]). Only the
+//! debtor's shard knows who holds the parts of a claim, so a sale is detected only if that shard posts
+//! something.
 
 use super::{Effect, Spending, TransferRequest, TransferPlan, TransferRejected, View};
 use crate::account::AccountFlags;
@@ -20,11 +24,11 @@ use crate::reversal::takes_back;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags};
 
-/// How far from each other the legs of an exchange that goes back may stand: a chain can have thousands of members.
+/// The maximum distance between the legs of a reversed exchange. A chain can contain thousands of transfers.
 const LEG_DISTANCE_MAX: usize = 64;
 
 impl View<'_> {
-    /// Plans a transfer that stands at a place among the events of its command.
+    /// Plans a transfer, given the events of its command and its index among them.
     #[inline]
     pub(crate) fn plan_in_command(
         &self,
@@ -41,7 +45,7 @@ impl View<'_> {
             return request.reject_with(status);
         }
         let Some(payment) = takes_back(request.transfer) else { return Ok(plan) };
-        // What is done again from an export names the ids of other books.
+        // Transfers replayed from an export refer to the ids of another ledger.
         let is_known = || !request.has(TransferFlags::IMPORTED) || self.record(payment).is_some();
         if is_bank_id(payment.get()) && is_known() {
             return request.reject_with(Status::TakesBackTheBanksOwn);
@@ -55,7 +59,8 @@ impl View<'_> {
         Ok(plan)
     }
 
-    /// What a customer's state keeps from accounts of his that were not judged with their own record.
+    /// Applies a customer's state to their accounts that were not already checked against the customer
+    /// record.
     #[cold]
     fn customer_state_rejection(&self, request: TransferRequest<'_>, plan: &TransferPlan) -> Option<Status> {
         let state = |slot: AccountSlot| {
@@ -77,7 +82,7 @@ impl View<'_> {
         }
     }
 
-    /// Whether a transfer takes back a payment without all that belongs to it.
+    /// Returns whether a transfer reverses only part of a multi-transfer operation.
     #[cold]
     fn is_partial_reversal(
         &self,
@@ -85,7 +90,7 @@ impl View<'_> {
         payment: TransferId,
         context: (&[Transfer], usize),
     ) -> bool {
-        // What is done again from an export was whole when it was done first.
+        // A reversal replayed from an export was complete when it was first applied.
         if request.has(TransferFlags::IMPORTED) {
             return false;
         }
@@ -103,7 +108,8 @@ impl View<'_> {
         paid.is_some_and(|paid| !self.reverses_all_legs(paid.user_data_128, context))
     }
 
-    /// Whether the linked chain of an event turns all legs of an exchange round. These were one chain, so their stamps follow each other.
+    /// Returns whether an event's linked chain reverses all legs of an exchange. The legs were one chain, so
+    /// their timestamps are consecutive.
     fn reverses_all_legs(&self, exchange: u128, (events, index): (&[Transfer], usize)) -> bool {
         let is_linked =
             |index: usize| events.get(index).is_some_and(|event| event.flags.contains(TransferFlags::LINKED));
@@ -116,7 +122,7 @@ impl View<'_> {
             chain_events.iter().take(count).filter_map(|reversal| self.reversed_leg(reversal, exchange)).collect();
         legs.sort_by_key(|leg| leg.timestamp);
         let (Some(first_leg), Some(last_leg)) = (legs.first(), legs.last()) else { return false };
-        // Books that were made again from an export have the legs without their links.
+        // A ledger rebuilt from an export has the legs without their links.
         let is_consecutive = |pair: &[&Transfer]| {
             let [one, next] = pair else { return true };
             !one.flags.contains(TransferFlags::LINKED)
@@ -128,7 +134,7 @@ impl View<'_> {
             && legs.windows(2).all(is_consecutive)
     }
 
-    /// The leg of an exchange that a transfer turns round.
+    /// Returns the leg of an exchange that a transfer reverses.
     fn reversed_leg(&self, reversal: &Transfer, exchange: u128) -> Option<&Transfer> {
         let leg = self.record(TransferId::new(reversal.user_data_128))?;
         let is_mirrored = (leg.debit_account_id, leg.credit_account_id, leg.amount, leg.ledger)

@@ -1,5 +1,5 @@
-//! What is planned of payments between shards beyond what holds for any transfer: the payee's shard has decided, and the payer's does as it
-//! says. See [`clearing`](crate::clearing).
+//! Planning that is specific to cross-shard payments. The payee's shard decides, and the payer's shard
+//! applies that decision. See [`clearing`](crate::clearing).
 
 use super::{Effect, Spending, TransferRequest, TransferPlan, TransferRejected};
 use crate::plan::View;
@@ -7,13 +7,15 @@ use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 
 impl View<'_> {
-    /// Whether a transfer is a step of a payment between shards: only the keeper of a shard's log can say so.
+    /// Returns whether a transfer is a step of a cross-shard payment. Only the writer of a shard's log can
+    /// mark it as one.
     #[cold]
     pub(super) fn is_cross_shard_step(&self, transfer: &Transfer) -> bool {
         self.book.is_cross_shard && !transfer.flags.without(TransferFlags::ELSEWHERE).has_unknown()
     }
 
-    /// Posts a payment that is reserved here, or lets go of it. What the other shard relies on is refused by no state of an account.
+    /// Posts or voids a payment that is reserved on this shard. The other shard relies on the result, so no
+    /// account state can cause a rejection.
     pub(super) fn plan_decision(&self, request: TransferRequest<'_>) -> Result<TransferPlan, TransferRejected> {
         let transfer = request.transfer;
         let Some(pending) = self.book.pendings.get_unrecorded(transfer.id) else {

@@ -1,4 +1,5 @@
-//! What keeps a customer from paying or being paid, whatever his accounts say; see [`customer`](crate::customer).
+//! Customer-level restrictions on making and receiving payments, independent of account settings. See
+//! [`customer`](crate::customer).
 
 use super::View;
 use crate::account::Account;
@@ -10,7 +11,7 @@ use crate::quantity::Amount;
 use crate::status::CreateTransferStatus;
 
 impl View<'_> {
-    /// What keeps a customer from paying so much to somebody.
+    /// Returns the reason why a customer may not make a payment, if there is one.
     #[cold]
     pub(crate) fn payer_rejection(&self, payment: &PaymentCheck<'_>) -> Option<CreateTransferStatus> {
         let PaymentCheck { payer: (_, debit), payee: (payee, _), amount, today, repays_own_debt: owes_as_before } = *payment;
@@ -46,7 +47,7 @@ impl View<'_> {
         (!may_owe).then_some(CreateTransferStatus::ExceedsCustomerOwedMax)
     }
 
-    /// What keeps a customer from being paid so much.
+    /// Returns the reason why a customer may not receive an amount, if there is one.
     #[cold]
     pub(crate) fn payee_rejection(
         &self,
@@ -63,7 +64,7 @@ impl View<'_> {
         }
         let holdings =
             entry.accounts.iter().map(|slot| self.account(*slot)).filter(|holdings| holdings.ledger == credit.ledger);
-        // What is reserved for him will be his.
+        // Pending credits count towards the customer's balance.
         let counts_reserved = self.book.behaviour() >= Behaviour::FIFTH;
         let pending_credits = |account: &Account| if counts_reserved { signed(account.credits_pending) } else { 0 };
         let holdings = holdings.map(|account| available_balance(account).saturating_add(pending_credits(account)));

@@ -1,4 +1,5 @@
-//! A transfer id that is known already: `exists`, or the first field that differs.
+//! Idempotency checks for a transfer id that already exists. The result is `exists` or the first field that
+//! differs.
 
 use super::resolution::resolved_amount;
 use super::{TransferRequest, TransferRejected, reject};
@@ -25,7 +26,8 @@ impl View<'_> {
     }
 }
 
-/// The status of what was refused for good. A payment to another shard hears that shard's reason again, where a book alone would.
+/// Returns the status for an id that was permanently rejected. A cross-shard payment gets the other shard's
+/// original reason again wherever a single book would repeat it.
 fn previous_failure_status(request: TransferRequest<'_>, tombstone: &Transfer) -> Status {
     if !request.has(TransferFlags::TO_ELSEWHERE) {
         return Status::IdAlreadyFailed;
@@ -39,12 +41,14 @@ fn first_violation(rules: &[(bool, Status)]) -> Option<Status> {
     rules.iter().find_map(|(is_violated, status)| is_violated.then_some(*status))
 }
 
-/// The first thing in which a transfer differs from the record under its id. What a post or void leaves open is as it was done.
+/// Returns the first field in which a transfer differs from the record with its id. Fields that a post or
+/// void omits are taken from that record.
 pub fn first_difference(transfer: &Transfer, existing: &Transfer) -> Option<Status> {
     difference(transfer, existing, || existing)
 }
 
-/// The same, where a post or void inherits what it leaves open from its pending transfer, `reserved`.
+/// Compares a transfer with its record. A post or void inherits omitted fields from its pending transfer,
+/// `reserved`.
 fn difference<'a>(
     transfer: &Transfer,
     existing: &Transfer,
@@ -65,7 +69,7 @@ fn difference<'a>(
     })
 }
 
-/// As [`differences`], but zeros of a post or void count as inherited from the pending transfer.
+/// Like [`differences`], but treats the zero fields of a post or void as inherited from the pending transfer.
 fn resolution_differences(
     transfer: &Transfer,
     existing: &Transfer,
@@ -95,7 +99,8 @@ fn resolution_differences(
     ]
 }
 
-/// A balancing transfer asks for a bound: any that is at least what was moved counts as the same.
+/// Compares the fields of a transfer. A balancing transfer's amount is an upper bound, so any amount at least
+/// as large as the one moved matches.
 fn differences(transfer: &Transfer, existing: &Transfer) -> [(bool, Status); 8] {
     let balancing = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
     let amount_differs = if transfer.flags.intersects(balancing) {

@@ -1,4 +1,5 @@
-//! Plans: what a command would write, worked out by reading only. A plan is the proof that posting cannot fail.
+//! Plans: the writes that a command would make, computed read-only. A plan guarantees that posting cannot
+//! fail.
 
 mod account;
 mod client;
@@ -26,29 +27,29 @@ pub(crate) use spending::Spending;
 pub(crate) use transfer::TransferRequest;
 pub(crate) use view::{Overlay, PendingState, View};
 
-/// A refusal: the coded "no" with the stamp that the client gets.
+/// A rejection: the status code and the timestamp returned to the client.
 pub(crate) type Rejected<S> = Outcome<S>;
 
-/// An account to be opened.
+/// A validated account to create.
 pub(crate) struct AccountPlan {
     pub(crate) account: Account,
     pub(crate) limit: Amount,
 }
 
-/// A transfer to be posted: the record for the journal, and what it does to its two accounts.
+/// A validated transfer to post: its journal record and its effect on both accounts.
 #[derive(Clone, Copy)]
 pub(crate) struct TransferPlan {
     pub(crate) record: Transfer,
     pub(crate) debit: AccountSlot,
     pub(crate) credit: AccountSlot,
-    /// The stamp of the first member of the chain; the record's own outside a chain.
+    /// The timestamp of the first transfer in the chain, or the record's own if it is not in a chain.
     pub(crate) chain: Timestamp,
     pub(crate) effect: Effect,
     pub(crate) spending: Spending,
 }
 
 impl TransferPlan {
-    /// The account of whose money it is: where a payment is taken back, that of who had paid.
+    /// Returns the account whose spending is affected. For a reversal, this is the original payer.
     #[inline]
     pub(crate) fn spender(&self) -> AccountSlot {
         match (self.spending, self.effect) {
@@ -57,10 +58,10 @@ impl TransferPlan {
         }
     }
 
-    /// The reservation that it ends; zero where it ends none.
+    /// Returns the id of the reservation that the plan resolves, or zero if there is none.
     pub(crate) fn resolved_id(&self) -> TransferId {
         match self.effect {
-            // One that has no record of its own.
+            // This reservation has no separate record.
             Effect::Settle { .. } | Effect::Release { .. }
                 if self.record.flags.contains(TransferFlags::TO_ELSEWHERE) =>
             {
@@ -72,22 +73,22 @@ impl TransferPlan {
         }
     }
 
-    /// The open pending transfer that this plan makes.
+    /// Returns the open pending transfer that this plan creates.
     pub(crate) fn pending(&self) -> Pending {
         Pending { transfer: self.record, chain: self.chain, debit: self.debit, credit: self.credit }
     }
 }
 
-/// What a record does to the balances of its accounts.
+/// The effect of a record on the balances of its accounts.
 #[derive(Clone, Copy)]
 pub(crate) enum Effect {
     /// Adds to the posted balances.
     Post,
-    /// Adds to the pending balances, and closes what the flags say.
+    /// Adds to the pending balances and closes the accounts that the flags specify.
     Reserve(TransferFlags),
-    /// Takes a reservation back and posts the record's amount instead.
+    /// Releases a reservation and posts the record's amount instead.
     Settle { reserved: Amount },
-    /// Takes a reservation back, and reopens what the pending transfer's flags closed.
+    /// Releases a reservation and reopens the accounts that the pending transfer closed.
     Release { reserved: Amount, flags: TransferFlags },
 }
 
@@ -150,13 +151,13 @@ impl Effect {
     }
 }
 
-/// A refusal that bears the event's own stamp.
+/// Builds a rejection with the event's own timestamp.
 #[inline]
 pub(crate) fn reject<S>(status: S, timestamp: Timestamp) -> Rejected<S> {
     Outcome { timestamp, status }
 }
 
-/// What the plans of accounts and of transfers answer.
+/// A rejection from planning an account.
 pub(crate) type AccountRejected = Rejected<CreateAccountStatus>;
-/// See above.
+/// A rejection from planning a transfer.
 pub(crate) type TransferRejected = Rejected<CreateTransferStatus>;

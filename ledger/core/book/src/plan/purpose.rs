@@ -1,4 +1,4 @@
-//! A customer's payment against the rule and the holds of the account that pays.
+//! Checks a customer's payment against the spending rule and holds of the paying account.
 
 use crate::account::Account;
 use crate::behaviour::Behaviour;
@@ -9,20 +9,22 @@ use crate::status::CreateTransferStatus as Status;
 use crate::transfer::Transfer;
 use fen_terms::Day;
 
-/// A payment as rules, holds and limits look at it, whether a transfer makes it or an order about a loan or a receivable.
+/// A payment as seen by rules, holds and limits. It may come from a transfer, a loan operation or a
+/// receivable operation.
 #[derive(Clone, Copy)]
 pub(crate) struct PaymentCheck<'a> {
     pub(crate) payer: (AccountSlot, &'a Account),
-    /// Whose account is paid, and its code where that is known.
+    /// The payee's account, and its code if known.
     pub(crate) payee: (AccountId, Option<Code>),
     pub(crate) amount: Amount,
     pub(crate) today: Day,
-    /// It pays a debt of the payer's: all in all he owes no more than before.
+    /// Whether the payment repays the payer's own debt, so that their total debt does not increase.
     pub(crate) repays_own_debt: bool,
 }
 
 impl View<'_> {
-    /// Whether an account that has a rule or a hold may pay so much; else the part that does not allow it.
+    /// Checks a transfer from an account that has a rule or a hold. Returns the status of the first violated
+    /// restriction.
     #[cold]
     pub(crate) fn transfer_violation(
         &self,
@@ -31,7 +33,7 @@ impl View<'_> {
         transfer: &Transfer,
         (amount, timestamp): (Amount, Timestamp),
     ) -> Option<Status> {
-        // Behind a clearing account stands a payee on another shard.
+        // A clearing account represents a payee on another shard.
         let payee = if is_clearing(payee.id) {
             let remote_payee = self.book.remote_payees.get(&transfer.id);
             remote_payee.map_or((payee.id, None), |payee| (payee.account, payee.code))
@@ -42,7 +44,7 @@ impl View<'_> {
         self.first_violation(&PaymentCheck { payer, payee, amount, today, repays_own_debt: false })
     }
 
-    /// The same for any payment.
+    /// Returns the status of the first restriction that a payment of any kind violates.
     #[cold]
     pub(crate) fn first_violation(&self, payment: &PaymentCheck<'_>) -> Option<Status> {
         let PaymentCheck { payer: (slot, debit), payee: (payee, code), amount, today, .. } = *payment;

@@ -1,4 +1,4 @@
-//! Posting or voiding a pending transfer: the rules, in checking order.
+//! Validation rules for posting or voiding a pending transfer, in the order in which they are checked.
 
 use super::{Effect, Spending, TransferRequest, TransferPlan, TransferRejected};
 use crate::account::AccountFlags;
@@ -56,7 +56,8 @@ impl View<'_> {
         Ok(timestamp)
     }
 
-    /// A closed account takes nothing but voids, and what another shard relies on.
+    /// Checks that both accounts are open. A closed account accepts only voids and transfers that another
+    /// shard relies on.
     fn check_open(&self, request: TransferRequest<'_>, pending: &Pending) -> Result<(), TransferRejected> {
         let Transfer { debit_account_id, credit_account_id, .. } = pending.transfer;
         let is_relied_on = is_clearing(debit_account_id) || is_clearing(credit_account_id);
@@ -91,7 +92,7 @@ fn first_invalid_field(transfer: &Transfer) -> Option<Status> {
     rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status))
 }
 
-/// The first field that is given and differs from the pending transfer's.
+/// Returns the first specified field that differs from the pending transfer.
 fn first_difference(transfer: &Transfer, reserved: &Transfer) -> Option<Status> {
     let debit = transfer.debit_account_id;
     let credit = transfer.credit_account_id;
@@ -113,7 +114,8 @@ fn first_difference(transfer: &Transfer, reserved: &Transfer) -> Option<Status> 
     rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status))
 }
 
-/// Absent in a void and the largest amount in a post both mean all that is reserved.
+/// Returns the amount to resolve. Zero in a void and the maximum in a post both mean the full reserved
+/// amount.
 pub(super) fn resolved_amount(transfer: &Transfer, reserved: &Transfer) -> Amount {
     let is_full_amount = if transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
         transfer.amount.is_zero()

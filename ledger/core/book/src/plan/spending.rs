@@ -1,4 +1,4 @@
-//! Whose a transfer is, as far as rules and limits ask, and what it changes of what was spent.
+//! Classifies a transfer for spending rules and limits, and computes its effect on the amounts spent.
 
 use super::{Effect, TransferRequest, TransferPlan, View};
 use crate::bank_ids::{Originator, is_bank_id};
@@ -18,34 +18,36 @@ use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_terms::Day;
 
-/// Whose a transfer is.
+/// The classification of a transfer for spending rules and limits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Spending {
-    /// The payer's own: it is judged, and counts.
+    /// The payer's own payment, which is checked and counted.
     Own,
-    /// The bank's, or owed. A reservation may stand for an earlier one that was counted at this moment; zero is never.
+    /// A payment that the bank initiates or that is owed. A reservation may replace an earlier one that was
+    /// counted at this timestamp; zero means never.
     Exempt(Timestamp),
-    /// It takes back a payment.
+    /// The reversal of a payment.
     Reversal(PaidAt),
 }
 
-/// When a payment was made; zero where the bank made it, or another shard knows.
+/// The timestamps of a payment. They are zero if the bank made it or only another shard knows them.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct PaidAt {
-    /// When it was counted as spent: as it was reserved, where it was.
+    /// The time at which it was counted as spent, which is the time of reservation if there was one.
     pub(crate) counted: Timestamp,
-    /// When money moved.
+    /// The time at which the funds moved.
     pub(crate) posted: Timestamp,
 }
 
-/// A payment that was made, as its record here tells it.
+/// A completed payment, according to its local record.
 struct CompletedPayment {
     record: Transfer,
     amount: Amount,
     at: PaidAt,
 }
 
-/// Whether the books have posted a record by themselves, or for what was owed: then it never counted.
+/// Returns whether the ledger posted a record itself or for an amount owed. Such a record never counted as
+/// spending.
 fn is_bank_posting(record: &Transfer) -> bool {
     let code = record.code.get();
     is_bank_id(record.id.get()) || is_loan_code(code) || matches!(code, DUE_CODE | RECOURSE_CODE | REST_CODE)
@@ -56,10 +58,10 @@ fn is_loan_code(code: u16) -> bool {
 }
 
 impl View<'_> {
-    /// Whose a transfer is whose payer or payee has something agreed.
+    /// Classifies a transfer whose payer or payee is subject to an agreement.
     ///
     /// # Errors
-    /// It is to take back a payment from another shard that was made otherwise, or never.
+    /// Returns an error if the transfer reverses a cross-shard payment that does not match or was never made.
     pub(super) fn spending(&self, request: TransferRequest<'_>) -> Result<Spending, Status> {
         let transfer = request.transfer;
         if request.initiator == Originator::Bank || self.book.remote_claim_payments.contains(&transfer.id) {
@@ -78,12 +80,13 @@ impl View<'_> {
         if !from_clearing && previous_attempt_id(transfer).is_some_and(|id| !self.is_permanently_rejected(id)) {
             return Ok(Spending::Own);
         }
-        // Its id is its own on the payer's shard alone.
+        // A payment is stored under its own id only on the payer's shard.
         let leg = step_id(payment, Step::Leg);
         let [first, second] = if to_clearing { [leg, payment] } else { [payment, leg] };
         let completed_payment = self.completed_payment(first).or_else(|| self.completed_payment(second));
         let Some(completed_payment) = completed_payment else {
-            // The payer's shard knows what was reserved first and paid later; it has the last word.
+            // Only the payer's shard knows about a payment that was reserved first and posted later, so it
+            // has the final decision.
             return if to_clearing {
                 Ok(Spending::Reversal(PaidAt::default()))
             } else if from_clearing {
@@ -107,27 +110,29 @@ impl View<'_> {
         }
     }
 
-    /// Whether a transfer stands for a reservation that was made before: what was allowed then stays, on closed accounts too, as between
-    /// two shards.
+    /// Returns whether a transfer replaces an earlier reservation. Whatever was allowed then remains allowed,
+    /// even on closed accounts, as for cross-shard payments.
     #[cold]
     pub(super) fn carries_over(&self, request: TransferRequest<'_>) -> bool {
         matches!(self.book.payment_steps.get(&request.transfer.id), Some(PaymentStep::CarriesOver(_)))
     }
 
-    /// Whether an id was refused for good, here or by another shard.
+    /// Returns whether an id was permanently rejected, by this shard or another.
     fn is_permanently_rejected(&self, id: TransferId) -> bool {
         let voids = |resolving: &Transfer| resolving.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
         self.record(id).is_some_and(|record| record.flags.contains(TransferFlags::BURNED))
             || self.resolution(id).is_some_and(voids)
     }
 
-    /// Whether a transfer takes back a payment by which no money has moved. Over shards, that of who had paid knows.
+    /// Returns whether a transfer reverses a payment that moved no money. For a cross-shard payment, the
+    /// original payer's shard checks this.
     pub(super) fn reverses_nothing(&self, reversal: &Transfer, payment: TransferId) -> bool {
         !is_clearing(reversal.credit_account_id)
             && self.completed_payment(payment).or_else(|| self.completed_payment(step_id(payment, Step::Leg))).is_none()
     }
 
-    /// The payment with this id, if money has moved: a reservation has where it carried a payment to another shard.
+    /// Returns the payment with this id if it moved money. A reservation qualifies if it carried a payment to
+    /// another shard.
     fn completed_payment(&self, id: TransferId) -> Option<CompletedPayment> {
         let record = *self.record(id).filter(|record| record.is_transfer())?;
         if record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
@@ -148,7 +153,7 @@ impl View<'_> {
         Some(CompletedPayment { record, amount, at })
     }
 
-    /// Whether a payment back is kept from an account: a closed customer is paid nothing any more.
+    /// Returns whether an account may not receive a reversal because its customer is closed.
     pub(super) fn is_closed_to(&self, payee: &crate::account::Account) -> bool {
         self.customer_of(payee.id).is_some_and(|entry| entry.record.state == CustomerState::Closed)
     }
@@ -159,13 +164,13 @@ impl Book {
         Day::from_number(self.loans.days.day_of(timestamp).get()).unwrap_or(Day::MAX)
     }
 
-    /// When what an open reservation takes was counted as spent; zero is never.
+    /// Returns the time at which an open reservation was counted as spent, or zero if it never was.
     pub fn counted_at(&self, pending: &Pending) -> Timestamp {
         let recorded = self.purposes.spending_timestamps.get(&pending.transfer.id);
         recorded.copied().unwrap_or(pending.transfer.timestamp)
     }
 
-    /// What a plan changes of what was spent; `reserved` is the reservation that it ends.
+    /// Returns a plan's effect on the amounts spent. `reserved` is the reservation that it resolves.
     pub(crate) fn spending_change(
         &self,
         plan: &TransferPlan,

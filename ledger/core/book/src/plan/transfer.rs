@@ -1,4 +1,4 @@
-//! Posting or reserving a transfer: the rules, in checking order.
+//! Validation rules for posting or reserving a transfer, in the order in which they are checked.
 
 use super::{Effect, Spending, TransferPlan, TransferRejected, reject};
 use crate::account::{Account, AccountFlags};
@@ -14,7 +14,7 @@ use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_terms::Day;
 
-/// One event of `create_transfers`, with its stamp and that of the chain that it belongs to.
+/// One event of `create_transfers`, with its own timestamp and that of its chain.
 #[derive(Clone, Copy)]
 pub(crate) struct TransferRequest<'a> {
     pub(crate) transfer: &'a Transfer,
@@ -80,7 +80,7 @@ impl View<'_> {
         let amount = moved_amount(request, sides);
         let spending = self.check_balances(request, sides, timestamp, amount)?;
         let record = Transfer { amount, timestamp, ..*transfer };
-        // What another shard has yet to decide is reserved until then.
+        // Funds stay reserved until the other shard has decided.
         let reserves = TransferFlags::PENDING.with(TransferFlags::TO_ELSEWHERE);
         let effect =
             if transfer.flags.intersects(reserves) { Effect::Reserve(transfer.flags) } else { Effect::Post };
@@ -124,7 +124,7 @@ impl View<'_> {
         Ok(Sides { debit, credit, debit_slot, credit_slot })
     }
 
-    /// The stamp that the record will bear.
+    /// Returns the timestamp for the record.
     #[inline]
     fn transfer_timestamp(&self, request: TransferRequest<'_>, sides: Sides<'_>) -> Result<Timestamp, TransferRejected> {
         if !request.has(TransferFlags::IMPORTED) {
@@ -150,7 +150,8 @@ impl View<'_> {
         timestamp <= self.last_transfer_timestamp() || self.has_account_timestamp(timestamp)
     }
 
-    /// Whether the sums fit, the timeout ends within time, and both accounts may go so far.
+    /// Checks that no total overflows, that the timeout is in range, and that both accounts stay within their
+    /// limits.
     #[inline]
     fn check_balances(
         &self,
@@ -169,7 +170,7 @@ impl View<'_> {
                 return request.reject_with(Status::OverflowsCreditsPending);
             }
         }
-        // Control accounts keep room for all that loans will ever post to them.
+        // Control accounts must retain headroom for everything that loans will ever post to them.
         let exceeds_control_max = |account: &Account| {
             amount.get() > MONEY_MAX && request.initiator == Originator::Client && self.book.loans.controls(account.id)
         };
@@ -207,8 +208,8 @@ impl View<'_> {
         self.check_agreements(request, sides, timestamp, amount)
     }
 
-    /// Whether customers' limits, rules and holds let it pass: they are not asked about what the bank itself posts, what is due of a
-    /// claim, and what takes a payment back.
+    /// Checks customer limits, spending rules and holds. They do not apply to the bank's own postings,
+    /// amounts due on claims, or reversals.
     #[cold]
     fn check_agreements(
         &self,
@@ -239,11 +240,11 @@ impl View<'_> {
         Ok(spending)
     }
 
-    /// Whether a late entry counts on a day that takes none any more.
+    /// Returns whether a late entry is dated in a closed period.
     #[cold]
     fn is_in_closed_period(&self, request: TransferRequest<'_>) -> bool {
         let value_on = Day::from_number(request.transfer.user_data_32.cast_signed());
-        // What takes a late entry back has its code, and counts today.
+        // The reversal of a late entry has the same code but takes effect today.
         self.book.behaviour() >= Behaviour::FIFTH
             && takes_back(request.transfer).is_none()
             && request.initiator == Originator::Client
@@ -259,11 +260,11 @@ impl View<'_> {
     }
 }
 
-/// The amount that moves: as asked, or what balancing leaves of it.
+/// Returns the amount to move: the requested amount, reduced by any balancing flags.
 #[inline]
 fn moved_amount(request: TransferRequest<'_>, sides: Sides<'_>) -> Amount {
     let mut amount = request.transfer.amount;
-    // What a clearing account stands for, the other shard looks at.
+    // The other shard checks the balance of the account that a clearing account represents.
     if request.has(TransferFlags::BALANCING_DEBIT) && !is_clearing(sides.debit.id) {
         let available = sides.debit.credits_posted.saturating_sub(debits(sides.debit));
         amount = amount.min(available);
@@ -275,7 +276,7 @@ fn moved_amount(request: TransferRequest<'_>, sides: Sides<'_>) -> Amount {
     amount
 }
 
-/// The side that takes nothing any more.
+/// Returns the status for the first of the two accounts that is closed.
 #[inline]
 fn first_closed(sides: Sides<'_>) -> Option<Status> {
     if sides.debit.flags.contains(AccountFlags::CLOSED) {
@@ -294,7 +295,7 @@ fn credits(account: &Account) -> Amount {
     account.credits_posted.checked_add(account.credits_pending).expect(SUM_FITS)
 }
 
-/// The first rule that the fields break by themselves, whatever the book holds.
+/// Returns the first rule that the fields violate on their own, regardless of the book's state.
 #[inline]
 fn first_invalid_field(transfer: &Transfer) -> Option<Status> {
     if transfer.debit_account_id.is_zero() {

@@ -1,8 +1,7 @@
-//! What a plan reads: the book as it is, seen through what the earlier members of an open chain would do to it.
+//! The state that planning reads: the book, overlaid with the effects of the earlier events of an open chain.
 //!
-//! A chain is all or nothing. Its members are planned one after the other against an [`Overlay`] that carries
-//! the effects of the members before; only when the last is planned are all of them posted. So nothing is ever
-//! undone.
+//! A chain is atomic. Its events are planned in order against an [`Overlay`] that holds the effects of the
+//! preceding ones, and are posted only after the last one is planned. Nothing is therefore ever rolled back.
 
 use crate::account::{Account, AccountFlags};
 use crate::accounts::index_to_slot;
@@ -19,7 +18,7 @@ use crate::quantity::{AccountId, AccountSlot, Amount, Timestamp, TransferId};
 use crate::transfer::{Transfer, TransferFlags};
 use std::collections::BTreeMap;
 
-/// What the planned members of the open chain would change.
+/// The changes that the planned events of the open chain would make.
 #[derive(Clone, Default)]
 pub(crate) struct Overlay {
     accounts: BTreeMap<AccountSlot, Account>,
@@ -28,7 +27,7 @@ pub(crate) struct Overlay {
     records: BTreeMap<TransferId, Transfer>,
     pendings: BTreeMap<TransferId, Pending>,
     resolutions: BTreeMap<TransferId, Transfer>,
-    /// What is agreed on accounts, with what the planned members spend.
+    /// Account restrictions, including the spending of the planned events.
     restrictions: BTreeMap<AccountSlot, AccountRestrictions>,
     customers: BTreeMap<u128, Customer>,
     last_account_timestamp: Timestamp,
@@ -36,7 +35,7 @@ pub(crate) struct Overlay {
 }
 
 impl Overlay {
-    /// Lets later members see a planned account.
+    /// Makes a planned account visible to later events of the chain.
     pub(crate) fn open(&mut self, book: &Book, plan: &AccountPlan) -> AccountSlot {
         let slot = index_to_slot(book.accounts.len().saturating_add(self.opened.len()));
         self.opened.insert(plan.account.id, slot);
@@ -59,7 +58,8 @@ impl Overlay {
         slot
     }
 
-    /// What planned transfers take from an account, and how many they are: until the fifth behaviour, whatever they do.
+    /// Returns the sum and count of the planned debits from an account. Before behaviour version 5, every
+    /// such transfer counts, whatever its purpose.
     pub(crate) fn spent_by(&self, account: AccountId) -> (u128, u32) {
         let spends = |record: &&Transfer| record.debit_account_id == account && record.pending_id.is_zero();
         self.records.values().filter(spends).fold((0, 0), |(sum, count), record| {
@@ -67,7 +67,7 @@ impl Overlay {
         })
     }
 
-    /// Counts what a planned transfer spends, as posting it will.
+    /// Counts a planned transfer's spending in the same way as posting will.
     fn spend(&mut self, book: &Book, plan: &TransferPlan) {
         let pending_id = plan.record.pending_id;
         let reserved = self.pendings.get(&pending_id).or_else(|| book.pendings.get(pending_id));
@@ -83,7 +83,7 @@ impl Overlay {
         }
     }
 
-    /// Lets later members see a planned transfer.
+    /// Makes a planned transfer visible to later events of the chain.
     pub(crate) fn post(&mut self, book: &Book, plan: &TransferPlan) {
         let account = |overlay: &Self, slot| match overlay.accounts.get(&slot) {
             Some(account) => *account,
@@ -111,15 +111,15 @@ impl Overlay {
     }
 }
 
-/// Where a pending transfer stands.
+/// The state of a pending transfer.
 pub(crate) enum PendingState<'a> {
-    /// Still reserving.
+    /// The funds are still reserved.
     Open(&'a Pending),
-    /// Ended by this post, void or expiry.
+    /// Resolved by this post, void or expiry.
     Resolved(&'a Transfer),
 }
 
-/// The book, what storage prefetched for the command, and the open chain.
+/// A read view of the book, the records prefetched for the command, and the open chain.
 #[derive(Clone, Copy)]
 pub(crate) struct View<'a> {
     pub(crate) book: &'a Book,
@@ -148,19 +148,19 @@ impl<'a> View<'a> {
         self.book.accounts.get(slot)
     }
 
-    /// What stands beside an account's balance.
+    /// Returns an account's spending rule and holds.
     pub(crate) fn restrictions_of(&self, slot: AccountSlot) -> Option<&'a AccountRestrictions> {
         let planned = self.overlay.and_then(|overlay| overlay.restrictions.get(&slot));
         planned.or_else(|| self.book.purposes.get(slot))
     }
 
-    /// Whose account this is, if he has a record.
+    /// Returns the account's customer, if the customer has a record.
     pub(crate) fn customer_of(&self, account: AccountId) -> Option<&'a Customer> {
         let planned = self.overlay.and_then(|overlay| overlay.customers.get(&customer(account)));
         planned.or_else(|| self.book.purposes.customers.whose(account))
     }
 
-    /// The limit of an account that has one.
+    /// Returns the limit of an account that has one.
     #[cold]
     pub(crate) fn limit(&self, slot: AccountSlot) -> Amount {
         match self.overlay.and_then(|overlay| overlay.limits.get(&slot)) {
@@ -169,7 +169,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Whether an account was surely not opened with this limit, which is not zero.
+    /// Returns whether an account is known not to have been opened with this non-zero limit.
     #[cold]
     pub(crate) fn was_opened_without(&self, limit: Amount, slot: AccountSlot) -> bool {
         match self.overlay.and_then(|overlay| overlay.limits.get(&slot)) {
@@ -178,8 +178,8 @@ impl<'a> View<'a> {
         }
     }
 
-    /// The record with this id: a transfer or the mark of a burned id, of any age; or a payment on its way to another shard, which will
-    /// have one.
+    /// Returns the record with this id, however old: a transfer or a burned id marker. Also returns an
+    /// in-flight cross-shard payment, which will get a record.
     #[inline]
     pub(crate) fn record(&self, id: TransferId) -> Option<&'a Transfer> {
         if let Some(overlay) = self.overlay
@@ -196,8 +196,8 @@ impl<'a> View<'a> {
         }
     }
 
-    /// The record that a post or void names: as [`View::record`], and those that are open, or were when the
-    /// command began, so that storage need not prefetch them.
+    /// Returns the record that a post or void refers to. Like [`View::record`], but includes transfers that
+    /// are pending or were pending when the command started, so that storage need not prefetch them.
     pub(crate) fn reserved_record(&self, id: TransferId) -> Option<&'a Transfer> {
         if let Some(open) = self.open_pending(id) {
             return Some(&open.transfer);
@@ -207,7 +207,7 @@ impl<'a> View<'a> {
             .or_else(|| self.book.pendings.get(id).map(|pending| &pending.transfer))
     }
 
-    /// The open pending transfer with this id.
+    /// Returns the open pending transfer with this id.
     pub(crate) fn open_pending(&self, id: TransferId) -> Option<&'a Pending> {
         let Some(overlay) = self.overlay else { return self.book.pendings.get(id) };
         match overlay.pendings.get(&id) {
@@ -217,7 +217,7 @@ impl<'a> View<'a> {
         }
     }
 
-    /// Where the pending transfer with this record stands.
+    /// Returns the state of the pending transfer with this id.
     pub(crate) fn pending_state(&self, id: TransferId) -> PendingState<'a> {
         if let Some(pending) = self.open_pending(id) {
             return PendingState::Open(pending);
@@ -228,7 +228,7 @@ impl<'a> View<'a> {
         PendingState::Resolved(resolved.expect("a pending transfer is open, or a record tells how it ended"))
     }
 
-    /// The post, void or expiry that ended a pending transfer.
+    /// Returns the post, void or expiry that resolved a pending transfer.
     pub(crate) fn resolution(&self, id: TransferId) -> Option<&'a Transfer> {
         let in_chain = self.overlay.and_then(|overlay| overlay.resolutions.get(&id));
         in_chain.or_else(|| self.book.tail.resolution(id)).or_else(|| self.prefetch.resolution(id))

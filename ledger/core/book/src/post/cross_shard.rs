@@ -1,5 +1,6 @@
-//! What the payer's shard writes of a payment to another shard's customer. While that shard has not decided, the money is reserved and
-//! nothing is in the journal; then the payment has its one record, or its id is marked as refused.
+//! The payer shard's side of a payment to a customer on another shard. Until that shard decides, the funds
+//! are reserved and nothing is in the journal. Afterwards the payment gets exactly one record, or its id is
+//! marked as rejected.
 
 use crate::account::AccountFlags;
 use crate::accounts::slot_to_index;
@@ -11,7 +12,7 @@ use crate::quantity::{AccountSlot, Amount, Timestamp, TransferId};
 use crate::transfer::TransferFlags;
 
 impl Book {
-    /// Reserves it.
+    /// Reserves the funds of an outgoing payment.
     pub(super) fn reserve_outgoing(&mut self, plan: &TransferPlan) {
         self.record_outgoing_spending(plan);
         let is_customer_initiated = !matches!(plan.spending, Spending::Reversal(_) | Spending::Exempt(Timestamp::ZERO));
@@ -27,14 +28,14 @@ impl Book {
         self.pendings.open(plan.pending());
     }
 
-    /// Posts what was reserved.
+    /// Posts the reserved funds of an outgoing payment.
     pub(super) fn settle_outgoing(&mut self, plan: &TransferPlan) {
         let id = plan.record.id;
         if self.accounts.get(plan.debit).flags.contains(AccountFlags::AGREED) {
             let outgoing = *self.pendings.get(id).expect("only what is reserved is posted");
             self.count_on_posting_date(plan, &outgoing);
         }
-        // What the bank does costs its customer nothing, and is no sign of life from him.
+        // A payment made by the bank costs the customer nothing and does not count as customer activity.
         let is_customer_initiated = self.purposes.spending_timestamps.get(&id) != Some(&Timestamp::ZERO);
         let spending = if is_customer_initiated { plan.spending } else { Spending::Exempt(Timestamp::ZERO) };
         self.move_planned(&TransferPlan { spending, ..*plan });
@@ -45,7 +46,8 @@ impl Book {
         self.close_pending(id);
     }
 
-    /// Lets go of what was reserved. The id is used up, and its mark keeps the other shard's reason.
+    /// Releases the reserved funds. The id is burned, and its marker stores the other shard's rejection
+    /// reason.
     pub(super) fn release_outgoing(&mut self, plan: &TransferPlan) {
         self.record_outgoing_spending(plan);
         self.move_reserved(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
@@ -53,8 +55,9 @@ impl Book {
         self.burn_for(plan.record.id, plan.record.user_data_32);
     }
 
-    /// A payment that was sent is another shard's from here on, with its payer: nothing of it is left here. For a keeper of a log who knows;
-    /// what has a record is left as it is.
+    /// Drops an outgoing payment that has moved to another shard together with its payer, leaving no trace
+    /// here. Called by the owner of the log, which knows about the move. A payment that already has a record
+    /// is left unchanged.
     pub fn forget_sent(&mut self, id: TransferId) {
         let Some(outgoing) = self.pendings.get_unrecorded(id).copied() else { return };
         let effect = Effect::Release { reserved: outgoing.transfer.amount, flags: TransferFlags::NONE };
@@ -68,14 +71,14 @@ impl Book {
         }
     }
 
-    /// Changes pending balances alone, of which history is told nothing.
+    /// Changes only the pending balances, without writing to history.
     fn move_reserved(&mut self, effect: Effect, amount: Amount, [debit, credit]: [AccountSlot; 2]) {
         effect.on_debit(self.accounts.table.get_mut(slot_to_index(debit)), amount);
         effect.on_credit(self.accounts.table.get_mut(slot_to_index(credit)), amount);
     }
 
-    /// A payment counts as spent on the day of its record, by which it is found if it is taken back. It was reserved just before: mostly on
-    /// the same day.
+    /// Counts a payment as spent on the date of its record, which is the date used if it is reversed. It was
+    /// reserved shortly before, usually on the same day.
     fn count_on_posting_date(&mut self, plan: &TransferPlan, outgoing: &Pending) {
         let timestamps = [outgoing.transfer.timestamp, plan.record.timestamp];
         let [reserved_on, posted_on] = timestamps.map(|timestamp| self.spending_day(timestamp));

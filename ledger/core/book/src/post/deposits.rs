@@ -1,4 +1,5 @@
-//! What deposits note of a posting: the closing balances of the days before, and payments that cost something.
+//! Records the effects of a posting on deposits: the closing balances of previous days, and chargeable
+//! payments.
 
 use crate::account::AccountFlags;
 use crate::bank_ids::ONES;
@@ -12,11 +13,12 @@ use crate::quantity::{AccountSlot, Timestamp};
 use crate::reversal::returned_payment;
 use crate::transfer::TransferFlags;
 
-/// What a deposit bears by its terms: no payment of its holder.
+/// The codes of postings that follow from a deposit's terms and are not payments by its holder.
 const INTEREST_POSTING_CODES: [u16; 3] = [INTEREST_CODE, TAX_CODE, PENALTY_CODE];
 
 impl Book {
-    /// Before the posted balance of an account that earns changes: what stood at the end of the days before is noted.
+    /// Records the closing balances of previous days before the posted balance of an interest-bearing account
+    /// changes.
     #[cold]
     pub(crate) fn record_closing_balance(&mut self, slot: AccountSlot) {
         let Some(index) = self.deposits.of_account(slot) else { return };
@@ -24,8 +26,8 @@ impl Book {
         self.deposits.record_closing_balance(index, balance, today);
     }
 
-    /// A deposit has paid or was paid, and not by the bank itself: that is noted, and what went to another customer is counted
-    /// where it costs something.
+    /// Records a payment from or to a deposit that the bank did not originate. A payment to another customer
+    /// is counted if the product charges for it.
     #[cold]
     pub(crate) fn count_payment(&mut self, plan: &TransferPlan) {
         let is_paid = match plan.effect {
@@ -43,7 +45,8 @@ impl Book {
         if let Some(index) = debited_deposit.filter(|index| is_version_5 || self.deposits.is_term(*index)) {
             self.record_withdrawal(index, plan.record.amount);
         }
-        // What is due of a claim, and what takes a payment back, bears no id of the bank's on its way between shards.
+        // Between shards, the payment of a due receivable and the reversal of a payment do not carry a
+        // bank-generated id.
         let is_cross_shard = plan.record.flags.intersects(TransferFlags::ELSEWHERE);
         if is_by_bank || is_cross_shard && plan.spending == Spending::Exempt(Timestamp::ZERO) {
             return;
@@ -74,7 +77,8 @@ impl Book {
         }
     }
 
-    /// A payment is taken back: what it took of interest that earns nothing is such interest again.
+    /// Handles a reversed payment: the non-compounding interest that it withdrew becomes non-compounding
+    /// interest again.
     pub(super) fn restore_interest(
         &mut self,
         plan: &TransferPlan,
@@ -91,7 +95,8 @@ impl Book {
         }
     }
 
-    /// A payment is taken back: it costs nothing, and what was charged for it is given back with the next charge.
+    /// Handles a reversed payment: it is no longer chargeable, and any fee charged for it is refunded with
+    /// the next charge.
     fn uncount_payment(&mut self, plan: &TransferPlan, payer: Option<u32>, paid_at: Timestamp) {
         let [payee_id, payer_id] = [plan.debit, plan.credit].map(|slot| self.accounts.get(slot).id);
         let is_counted =

@@ -1,4 +1,4 @@
-//! Posting: writing what a plan says. Nothing here can fail or refuse.
+//! Posting: writes what a plan specifies. Nothing here can fail or reject.
 
 mod deposits;
 mod cross_shard;
@@ -35,7 +35,7 @@ impl Book {
         }
     }
 
-    /// Writes a planned transfer: both accounts, the open pending transfers, the journal.
+    /// Writes a planned transfer to both accounts, the open pending transfers and the journal.
     #[inline]
     pub(crate) fn post(&mut self, plan: &TransferPlan) {
         let record = &plan.record;
@@ -65,7 +65,7 @@ impl Book {
         }
     }
 
-    /// The same for a transfer that a client asked for: it may settle what an outside party of loans owes or is owed.
+    /// Posts a client's transfer, which may also settle the balance with an external party to loans.
     #[inline]
     pub(crate) fn post_for_client(&mut self, plan: &TransferPlan) {
         self.post(plan);
@@ -78,8 +78,8 @@ impl Book {
         }
     }
 
-    /// Releases a pending transfer whose time is over. The journal's mark bears the last transfer's stamp, so
-    /// that stamps never fall along the journal, and the moment of release in `user_data_64`.
+    /// Releases an expired pending transfer. The journal marker has the last transfer's timestamp, so that
+    /// timestamps never decrease along the journal, and stores the release time in `user_data_64`.
     pub(crate) fn post_expiry(&mut self, pending: &Pending, now: Timestamp) {
         let reserved = &pending.transfer;
         let effect = Effect::Release { reserved: reserved.amount, flags: reserved.flags };
@@ -107,17 +107,18 @@ impl Book {
         self.end_pending(reserved.id);
     }
 
-    /// Marks an id as refused for good.
+    /// Marks an id as permanently rejected.
     pub(crate) fn burn(&mut self, id: TransferId) {
         self.burn_for(id, 0);
     }
 
-    /// As [`Book::burn`], with the reason kept in `user_data_32`: the source shard may ask for it again.
+    /// Like [`Book::burn`], but stores the reason in `user_data_32`, because the source shard may request it
+    /// again.
     pub(crate) fn burn_leg(&mut self, id: TransferId, status: CreateTransferStatus) {
         self.burn_for(id, u32::from(status.number()));
     }
 
-    /// The same for a reason's number; zero is none.
+    /// Burns an id with a numeric reason; zero means no reason.
     fn burn_for(&mut self, id: TransferId, reason: u32) {
         self.tail.reserve_record();
         let record = Transfer { user_data_32: reason, ..burned(id, self.tail.last_transfer_stamp()) };
@@ -129,7 +130,7 @@ impl Book {
         self.ended_pendings.insert(id, resolved.transfer);
     }
 
-    /// Takes a reservation out of the open ones, and forgets how it counted as spent.
+    /// Removes a reservation from the open ones and discards how it was counted as spending.
     fn close_pending(&mut self, id: TransferId) -> Pending {
         if !self.purposes.spending_timestamps.is_empty() {
             self.purposes.spending_timestamps.remove(&id);
@@ -138,7 +139,7 @@ impl Book {
         self.pendings.close(id)
     }
 
-    /// Moves the money of a planned transfer, and notes what deposits have to know of it.
+    /// Moves the funds of a planned transfer and updates the affected deposits.
     #[inline]
     fn move_planned(&mut self, plan: &TransferPlan) {
         let slots = [plan.debit, plan.credit];
@@ -149,7 +150,7 @@ impl Book {
         }
     }
 
-    /// Whether a posting may leave something in the account's record as a deposit.
+    /// Returns whether a posting may need to update the account's deposit record.
     #[inline]
     fn needs_deposit_update(&self, slot: AccountSlot) -> bool {
         self.accounts.get(slot).flags.contains(AccountFlags::EARNS)

@@ -1,4 +1,4 @@
-//! What accounts with a rule, and customers with limits, have spent: counted as a transfer is posted.
+//! Tracks, at posting time, the spending of accounts with a rule and of customers with limits.
 
 use crate::behaviour::Behaviour;
 use crate::book::Book;
@@ -8,7 +8,7 @@ use crate::quantity::Timestamp;
 use fen_terms::Day;
 
 impl Book {
-    /// Counts what an account with a rule spends, or has back.
+    /// Records the spending, or the returned spending, of an account with a rule.
     #[cold]
     pub(crate) fn record_spending(&mut self, plan: &TransferPlan) {
         if self.behaviour() < Behaviour::FIFTH {
@@ -26,7 +26,8 @@ impl Book {
         self.count_spending(&change);
     }
 
-    /// As it was: whatever an account under a rule or a record pays counts, in any currency and by whomever it is posted.
+    /// Records spending as before behaviour version 5: every payment from an account under a rule or customer
+    /// record counts, regardless of its currency and originator.
     fn record_spending_before_v5(&mut self, plan: &TransferPlan) {
         let days = &self.loans.days;
         let day_of = |timestamp: Timestamp| Day::from_number(days.day_of(timestamp).get()).unwrap_or(Day::MAX);

@@ -1,15 +1,17 @@
-//! Money with a purpose: who may be paid from an account, from when until when, how much; and what a court holds of it.
+//! Restricted funds: who may be paid from an account, during which period and how much, and which amounts a
+//! court has put on hold.
 //!
-//! A special fund that pays wages and listed suppliers, a benefit card with ten uses, a rent deposit, an insurance pot are one
-//! mechanism: a [rule](rule::SpendingRule) on the account. A customer's payment is planned against it, in batches, chains and
-//! reservations alike, and refused with the status of the part that failed. An account without a rule or a hold costs a
-//! payment one bit that it has read anyway.
+//! A special fund that pays wages and listed suppliers, a benefit card with ten uses, a rent deposit and an
+//! insurance fund all use one mechanism: a [rule](rule::SpendingRule) on the account. A customer's payment is
+//! checked against the rule during planning, whether in a batch, a chain or a reservation, and is rejected
+//! with the status of the condition that failed. For an account without a rule or hold, the only cost is
+//! testing one flag that is already loaded.
 //!
-//! **Invariants.** What was reserved counts as spent, and counts no more when it is released or its payment is taken back. What the
-//! bank itself posts, such as interest, tax and what is due of a loan, is not judged, and does not count.
+//! **Invariants.** Reserved funds count as spent until they are released or the payment is reversed. The
+//! bank's own postings, such as interest, tax and loan collections, are neither checked nor counted.
 //!
-//! **Limits.** [`rule::PAYEES_MAX`] payees; [`register::HOLDS_MAX`] holds on an account. Whom a
-//! payment to another shard pays, and the code of that account, the keeper of the log says ([`PayeeElsewhere`]).
+//! **Limits.** [`rule::PAYEES_MAX`] payees; [`register::HOLDS_MAX`] holds per account. For a cross-shard
+//! payment, the owner of the log supplies the payee and its account code ([`RemotePayee`]).
 
 pub mod register;
 pub mod rule;
@@ -17,27 +19,28 @@ pub mod rule;
 use crate::quantity::{AccountId, Code, Timestamp, TransferId};
 pub use crate::transfer::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE};
 
-/// The code of the transfer of what is left when a rule ends.
+/// The code of the transfer that moves the remaining balance when a rule ends.
 pub const REST_CODE: u16 = 9_411;
 
-/// Whom a transfer pays whose payee is on another shard.
+/// The payee of a transfer, when that payee is on another shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RemotePayee {
     /// The payee's account.
     pub account: AccountId,
-    /// Its code, where a rule asks for it.
+    /// The account's code, if a rule needs it.
     pub code: Option<Code>,
 }
 
-/// What the keeper of a shard's log knows of a transfer that is a step of a payment.
+/// Information that the owner of a shard's log supplies about a transfer that is one step of a payment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PaymentStep {
-    /// It ends a reservation, or stands for one, that was counted as spent at this moment; zero is never. What was allowed then is not
-    /// judged again.
+    /// The transfer resolves or replaces a reservation that was counted as spent at this timestamp; zero
+    /// means never. What was authorised then is not checked again.
     CarriesOver(Timestamp),
-    /// It is a part of what takes this payment back.
+    /// The transfer is part of the reversal of this payment.
     TakesBack(TransferId),
-    /// It fails each time, and is not to be tried again: the next command, which is a pulse, marks its id as used.
+    /// The transfer fails every time and must not be retried. The next command, a pulse, marks its id as
+    /// used.
     GivenUp,
 }
 

@@ -1,4 +1,4 @@
-//! Rules and holds by account, and what was spent under each rule.
+//! Spending rules and holds by account, with the amount spent under each rule.
 
 use super::rule::SpendingRule;
 use crate::codec::{Reader, Writer};
@@ -8,50 +8,52 @@ use crate::spending_change::SpendingChange;
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The most holds on one account.
+/// Maximum number of holds on one account.
 pub const HOLDS_MAX: usize = 100;
-/// The most parties whose word a hold takes.
+/// Maximum number of parties that must approve the release of a hold.
 pub const PARTIES_MAX: usize = 16;
 
-/// Money that stays on an account.
+/// A hold: funds that must stay in an account.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Held {
-    /// How much; [`Amount::MAX`] is all.
+    /// The amount held. [`Amount::MAX`] means the entire balance.
     pub amount: Amount,
-    /// Whose word it takes to release any of it; where nobody is named, one order does.
+    /// The parties whose approval is needed to release any of it. If empty, a single release operation
+    /// suffices.
     pub released_by: Vec<AccountId>,
-    /// Who has said so far how much may stay held.
+    /// The approvals received so far, each with the amount that may remain held.
     pub(crate) approvals: BTreeMap<AccountId, Amount>,
 }
 
 impl Held {
-    /// Those whose word is missing.
+    /// Returns the parties whose approval is still missing.
     pub fn waits_for(&self) -> impl Iterator<Item = AccountId> + '_ {
         self.released_by.iter().copied().filter(|party| !self.approvals.contains_key(party))
     }
 }
 
-/// What stands beside an account's balance.
+/// An account's spending rule and holds.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct AccountRestrictions {
-    /// What its money may be spent on.
+    /// The spending rule, if any.
     pub rule: Option<SpendingRule>,
-    /// What is held of it, by reference.
+    /// The holds, by reference.
     pub holds: BTreeMap<u128, Held>,
-    /// What was spent under the rule.
+    /// The total spent under the rule.
     pub spent: u128,
-    /// In so many payments.
+    /// Number of payments made under the rule.
     pub payments: u32,
-    /// What of it on the day after `day`.
+    /// The amount spent on the business date in `day`.
     pub spent_today: u128,
-    /// The last business date on which something was spent; once the rule is over, the last one at whose beginning the rest was looked
-    /// at and could not all go.
+    /// The last business date on which something was spent. After the rule has ended, the last date at whose
+    /// start the remainder could not be transferred in full.
     pub day: Option<Day>,
-    /// The last transfer before the rule: nothing counts of what was reserved until then.
+    /// The timestamp of the last transfer before the rule was set. Reservations up to then do not count.
     pub(crate) since: Timestamp,
 }
 
-/// What is left when a rule ends and goes to an account on another shard, once the cluster makes the payment.
+/// The remainder of an ended rule that goes to an account on another shard once the cluster makes the
+/// payment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct RemainderPayment {
     pub(crate) from: AccountSlot,
@@ -60,12 +62,12 @@ pub(crate) struct RemainderPayment {
 }
 
 impl AccountRestrictions {
-    /// What was spent on a day.
+    /// Returns the amount spent on a day.
     pub(crate) fn spent_on(&self, day: Day) -> u128 {
         if self.day == Some(day) { self.spent_today } else { 0 }
     }
 
-    /// Counts what is spent under the rule, or comes back.
+    /// Records an amount spent, or returned, under the rule.
     pub(crate) fn record(&mut self, change: &SpendingChange) {
         if self.rule.is_none() {
             return;
@@ -87,7 +89,7 @@ impl AccountRestrictions {
         }
     }
 
-    /// What of the account must stay there.
+    /// Returns the total amount on hold.
     pub(crate) fn total_held(&self) -> u128 {
         self.holds.values().fold(0, |sum, total_held| sum.saturating_add(total_held.amount.get()))
     }
@@ -97,39 +99,39 @@ impl AccountRestrictions {
     }
 }
 
-/// See the module.
+/// The spending rules and holds of all accounts. See the module documentation.
 #[derive(Default)]
 pub struct Purposes {
     by_account: BTreeMap<AccountSlot, AccountRestrictions>,
-    /// The day after each rule's last, where something is left to do then.
+    /// The day after each rule's last day, for rules with a remainder to transfer.
     remainder_dates: BTreeSet<(Day, AccountSlot)>,
-    /// What customers may do with all of their accounts.
+    /// The customer records, which govern all of a customer's accounts.
     pub(crate) customers: Customers,
-    /// No event bears a value date up to this day.
+    /// Value dates up to this day are not accepted.
     pub(crate) closed_through: Option<Day>,
-    /// Open reservations that count as spent from another moment than their own; zero is never.
+    /// Open reservations that count as spent at a timestamp other than their own; zero means never.
     pub(crate) spending_timestamps: BTreeMap<TransferId, Timestamp>,
-    /// What is to go to other shards.
+    /// Remainders that are to be paid to other shards.
     pub(crate) remainders: BTreeMap<TransferId, RemainderPayment>,
 }
 
 impl Purposes {
-    /// Whether something stands beside any account's balance.
+    /// Returns whether any account has a rule or a hold.
     pub fn has_any(&self) -> bool {
         !self.by_account.is_empty()
     }
 
-    /// What stands beside an account's balance; `None` where that is nothing.
+    /// Returns an account's rule and holds, or `None` if it has neither.
     pub fn get(&self, slot: AccountSlot) -> Option<&AccountRestrictions> {
         self.by_account.get(&slot)
     }
 
-    /// The last day of the last period that was closed: no event bears a value date up to it.
+    /// Returns the last day of the last closed period. Value dates up to that day are not accepted.
     pub fn closed_through(&self) -> Option<Day> {
         self.closed_through
     }
 
-    /// Changes it, and says whether anything is left.
+    /// Updates an account's restrictions and returns whether any remain.
     pub(crate) fn change(&mut self, slot: AccountSlot, change: impl FnOnce(&mut AccountRestrictions)) -> bool {
         let restrictions = self.by_account.entry(slot).or_default();
         if let Some(end) = remainder_date(restrictions) {
@@ -146,17 +148,17 @@ impl Purposes {
         has_restrictions
     }
 
-    /// The first day at whose beginning the rest of an account is to go.
+    /// Returns the first day at whose start an account's remainder is to be transferred.
     pub(crate) fn first_remainder_date(&self) -> Option<Day> {
         self.remainder_dates.first().map(|(day, _)| *day)
     }
 
-    /// The first such account, by a day.
+    /// Returns the first account whose remainder is to be transferred by a day.
     pub(crate) fn next_remainder_account(&self, by: Day) -> Option<AccountSlot> {
         self.remainder_dates.first().filter(|(day, _)| *day <= by).map(|(_, slot)| *slot)
     }
 
-    /// Everything as bytes; none for a book without rules and holds.
+    /// Serialises the state. The result is empty for a book without rules and holds.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         let has_none = self.by_account.is_empty() && self.customers.is_empty() && self.closed_through.is_none();
@@ -190,7 +192,8 @@ impl Purposes {
         writer.bytes
     }
 
-    /// What later releases keep: nothing where none of it is there, as the first ones wrote it.
+    /// Writes the state that later releases added. Writes nothing if there is none, which matches the first
+    /// releases' format.
     fn write_extension(&self, writer: &mut Writer) {
         let has_rules_since = self.by_account.values().any(|restrictions| restrictions.since != Timestamp::ZERO);
         if self.spending_timestamps.is_empty() && self.remainders.is_empty() && !has_rules_since && !self.customers.has_extensions()
@@ -230,10 +233,10 @@ impl Purposes {
         Some(())
     }
 
-    /// From the bytes of a checkpoint, filled up with zeros.
+    /// Restores the state from the zero-padded bytes of a checkpoint.
     ///
     /// # Errors
-    /// In words, where they make no sense.
+    /// Returns an error message if the bytes are malformed.
     pub(crate) fn restore(bytes: &[u8]) -> Result<Self, String> {
         let mut reader = Reader::new(bytes);
         let read = |reader: &mut Reader<'_>| {
@@ -254,7 +257,7 @@ impl Purposes {
         read(&mut reader).ok_or_else(|| "the spending rules of the checkpoint make no sense".to_owned())
     }
 
-    /// Hands out everything as bytes: equal for equal books.
+    /// Passes the serialised state to the callback. Equal books produce equal bytes.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         sink(&self.to_bytes());
     }
@@ -263,7 +266,7 @@ impl Purposes {
 fn remainder_date(restrictions: &AccountRestrictions) -> Option<Day> {
     let rule = restrictions.rule.as_ref().filter(|rule| rule.rest_to.is_some())?;
     let end = rule.until?.plus_days(1)?;
-    // Nothing is spent from then on.
+    // Nothing is spent after the rule ends, so a later date is that of the last transfer attempt.
     match restrictions.day {
         Some(last_attempt) if last_attempt >= end => last_attempt.plus_days(1),
         Some(_) | None => Some(end),

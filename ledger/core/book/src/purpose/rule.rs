@@ -1,36 +1,36 @@
-//! What an account's money may be spent on.
+//! Spending rules, which restrict the payments from an account.
 
 use crate::quantity::{AccountId, Amount, Code};
 use fen_terms::Day;
 
-/// The most payees, and the most codes, that a rule names.
+/// Maximum number of payees, and of payee codes, in a rule.
 pub const PAYEES_MAX: usize = 1_000;
 
-/// Everything that is stated must hold; what is not stated is free.
+/// A spending rule. Every specified condition must hold; anything unspecified is unrestricted.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct SpendingRule {
-    /// These accounts may be paid, ...
+    /// The accounts that may be paid.
     pub payees: Vec<AccountId>,
-    /// ... and accounts of these codes; where both are empty, anybody.
+    /// The account codes that may also be paid. If both lists are empty, any account may be paid.
     pub payee_codes: Vec<Code>,
-    /// The first business date on which it pays.
+    /// The first business date on which payments are allowed.
     pub from: Option<Day>,
-    /// The last one.
+    /// The last business date on which payments are allowed.
     pub until: Option<Day>,
-    /// The most that one payment may be.
+    /// The maximum amount of one payment.
     pub payment_max: Option<Amount>,
-    /// The most that is paid on one business date.
+    /// The maximum total per business date.
     pub day_max: Option<Amount>,
-    /// The most that is paid in all.
+    /// The maximum total overall.
     pub total_max: Option<Amount>,
-    /// How many payments there may be.
+    /// The maximum number of payments.
     pub payments_max: Option<u32>,
-    /// Where the rest goes when the last date is closed.
+    /// The account that receives the remaining balance when the last date is closed.
     pub rest_to: Option<AccountId>,
 }
 
 impl SpendingRule {
-    /// Whether no payment at all could pass, or it is longer than a log can carry.
+    /// Returns whether the rule allows no payment at all or is too large for the log.
     pub(crate) fn is_invalid(&self) -> bool {
         let is_zero = |max: Option<Amount>| max == Some(Amount::ZERO);
         self.payees.len() > PAYEES_MAX
@@ -41,7 +41,7 @@ impl SpendingRule {
             || (self.rest_to.is_some() && self.until.is_none())
     }
 
-    /// Whether these accounts, or accounts of this code, may be paid.
+    /// Returns whether the rule allows paying this account, or an account with this code.
     pub(crate) fn allows(&self, payee: AccountId, code: Option<Code>) -> bool {
         let allows_any_payee = self.payees.is_empty() && self.payee_codes.is_empty();
         allows_any_payee || self.payees.contains(&payee) || code.is_some_and(|code| self.payee_codes.contains(&code))

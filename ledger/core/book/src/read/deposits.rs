@@ -1,4 +1,4 @@
-//! Deposits as people ask for them, and the balances that they earn on.
+//! Deposit queries, and the balances on which deposits earn interest.
 
 use crate::behaviour::Behaviour;
 use crate::book::Book;
@@ -11,7 +11,7 @@ use fen_terms::Day;
 use std::collections::BTreeMap;
 
 impl Book {
-    /// Every deposit product as it is in force, with the number of that version.
+    /// Returns the current version of every deposit product, with its version number.
     pub fn deposit_products(&self) -> Vec<(u32, &DepositProduct)> {
         let versions = (0_u32..).take(self.deposits.version_count());
         let newest: BTreeMap<u128, u32> =
@@ -20,13 +20,14 @@ impl Book {
         newest.into_values().map(numbered).collect()
     }
 
-    /// The deposit that an account is, or was last.
+    /// Returns an account's current or most recent deposit.
     pub fn deposit(&self, account_id: AccountId) -> Option<DepositView> {
         let slot = self.accounts.slot_of(account_id)?;
         let index = self.deposits.of_account(slot)?;
         let record = self.deposits.record(index);
         let agreed_product = self.deposits.version(record.version);
-        // Savings follow their product, so what was earned is reckoned as it will be posted.
+        // Savings follow their product's newest version, so accrued interest is calculated as it will be
+        // posted.
         let newest =
             self.deposits.product(agreed_product.id).filter(|_| agreed_product.terms.term.is_none() && record.is_open());
         let (version, product) = newest.unwrap_or((record.version, agreed_product));
@@ -62,7 +63,8 @@ impl Book {
         })
     }
 
-    /// What a term deposit would be paid beside what it was, if it matured on a day: parts that were taken out early earned less.
+    /// Returns the interest that a term deposit would receive, beyond what is already posted, if it matured
+    /// on a given day. Parts withdrawn early earn less.
     fn earned_by_term(&self, index: u32, matures_on: Day, today: Day) -> i128 {
         let history = self.term_deposit_history(index, today);
         let terms = DepositTerms { term: Some(Term::MaturesOn(matures_on)), ..history.terms.clone() };
@@ -72,7 +74,8 @@ impl Book {
         earned.saturating_sub(self.deposits.record(index).interest)
     }
 
-    /// What savings earned from a day to another, periods that are over and not posted among it.
+    /// Returns the interest that savings earned between two days, including completed periods that are not
+    /// posted yet.
     fn earned_since(&self, index: u32, from: Day, today: Day, balances: &[(Day, i128)]) -> i128 {
         let (mut from, mut earned) = (from, 0_i128);
         while from < today {
@@ -85,7 +88,7 @@ impl Book {
         earned
     }
 
-    /// From which days transfers count, where that was said: of one account, or of all.
+    /// Returns the explicitly set value dates of transfers, for one account or for all.
     pub fn said_value_dates(&self, account_id: Option<AccountId>) -> BTreeMap<TransferId, BusinessDate> {
         let slot = account_id.and_then(|account_id| self.accounts.slot_of(account_id));
         if account_id.is_some() && slot.and_then(|slot| self.deposits.of_account(slot)).is_none() {
@@ -96,12 +99,12 @@ impl Book {
         explicit.map(|(_, transfer, on)| (transfer, BusinessDate::new(on.number()))).collect()
     }
 
-    /// The deposits that accounts are.
+    /// Returns the deposit register.
     pub fn deposits(&self) -> &Deposits {
         &self.deposits
     }
 
-    /// What earned before a deposit's balance last changed, and what earns now.
+    /// Returns a deposit's interest-earning balance before its last change, and now.
     pub(crate) fn last_balances(&self, index: u32) -> (i128, i128) {
         let record = self.deposits.record(index);
         let current =
@@ -109,19 +112,20 @@ impl Book {
         (self.deposits.last_closing(index), current)
     }
 
-    /// Savings that go on, by the rules in force.
+    /// Returns the calculator for open savings under the current behaviour version.
     pub(crate) fn running_deposit<'a>(&self, terms: &'a DepositTerms, opened_on: Day) -> RunningDeposit<'a> {
         RunningDeposit { terms, opened_on, has_lowest_half_months: self.behaviour() < Behaviour::FOURTH }
     }
 
-    /// What earned from each day on.
+    /// Returns the interest-earning balance from each day on.
     pub(crate) fn deposit_balances(&self, index: u32) -> Vec<(Day, i128)> {
         let current = balance(self.accounts.get(self.deposits.record(index).account));
         self.deposits.balances(index, current)
     }
 
-    /// The balances before a day that bear what the terms agree on. What was taken out of a term deposit early is settled by itself: the
-    /// rest is as if it had never been there.
+    /// Returns the balances before a day that earn interest at the agreed terms. An early withdrawal from a
+    /// term deposit is settled separately, so the rest is calculated as if that amount had never been
+    /// deposited.
     pub(crate) fn accruing_balances(&self, index: u32, before: Day) -> Vec<(Day, i128)> {
         let mut balances = self.deposit_balances(index);
         balances.truncate(balances.partition_point(|(on, _)| *on < before));

@@ -1,6 +1,6 @@
-//! What the book can answer by itself: accounts, and the in-memory tail of the journal.
+//! Queries that the book can serve without storage: accounts and the in-memory tail of the journal.
 //!
-//! The storage asks these first and then goes on in the sealed segments, bounded by the first record of the tail.
+//! Storage runs these first and then continues in the sealed segments, up to the first record of the tail.
 
 mod deposits;
 mod receivables;
@@ -20,18 +20,18 @@ use crate::transfer::{Transfer, TransferFlags};
 use core::ops::{ControlFlow, Range};
 use std::collections::BTreeMap;
 
-/// An inclusive range of stamps.
+/// An inclusive range of timestamps.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TimestampRange {
-    /// The first.
+    /// The lower bound.
     pub min: Timestamp,
-    /// The last.
+    /// The upper bound.
     pub max: Timestamp,
 }
 
 impl TimestampRange {
-    /// The range that a filter asks for; `None` where it can hold nothing: a stamp out of range, or `min` above
-    /// `max`. Zero is no bound.
+    /// Returns the range of a filter, in which zero means unbounded. Returns `None` if nothing can match: a
+    /// timestamp is out of range, or `min` exceeds `max`.
     pub fn asked(min: Timestamp, max: Timestamp) -> Option<Self> {
         let is_valid = |timestamp: Timestamp| timestamp.is_zero() || timestamp.is_in_range();
         if !is_valid(min) || !is_valid(max) {
@@ -41,19 +41,19 @@ impl TimestampRange {
         (min <= max).then_some(Self { min, max })
     }
 
-    /// Whether a stamp lies in it.
+    /// Returns whether the range contains a timestamp.
     pub fn holds(self, timestamp: Timestamp) -> bool {
         self.min <= timestamp && timestamp <= self.max
     }
 }
 
-/// Zero in a filter is no test.
+/// Returns whether a value matches a filter field. A zero field matches everything.
 fn field_matches<T: PartialEq + Default + Copy>(expected: T, actual: T) -> bool {
     expected == T::default() || expected == actual
 }
 
 impl AccountFilter {
-    /// The stamps asked for; `None` where the filter can find nothing.
+    /// Returns the requested timestamp range, or `None` if the filter cannot match anything.
     pub fn range(&self) -> Option<TimestampRange> {
         let can_match = !self.account_id.is_zero() && !self.account_id.is_max() && self.limit > 0;
         if !can_match || !(self.debits || self.credits) {
@@ -62,7 +62,7 @@ impl AccountFilter {
         TimestampRange::asked(self.timestamp_min, self.timestamp_max)
     }
 
-    /// Whether a journal record is a transfer that is asked for, its stamp apart.
+    /// Returns whether a journal record is a transfer that matches the filter, ignoring its timestamp.
     pub fn matches(&self, record: &Transfer) -> bool {
         let side = (self.debits && record.debit_account_id == self.account_id)
             || (self.credits && record.credit_account_id == self.account_id);
@@ -75,7 +75,7 @@ impl AccountFilter {
 }
 
 impl QueryFilter {
-    /// The stamps asked for; `None` where the filter can find nothing.
+    /// Returns the requested timestamp range, or `None` if the filter cannot match anything.
     pub fn range(&self) -> Option<TimestampRange> {
         if self.limit == 0 {
             return None;
@@ -83,7 +83,7 @@ impl QueryFilter {
         TimestampRange::asked(self.timestamp_min, self.timestamp_max)
     }
 
-    /// Whether an account is asked for, its stamp apart.
+    /// Returns whether an account matches the filter, ignoring its timestamp.
     pub fn matches_account(&self, account: &Account) -> bool {
         field_matches(self.user_data_128, account.user_data_128)
             && field_matches(self.user_data_64, account.user_data_64)
@@ -92,7 +92,8 @@ impl QueryFilter {
             && field_matches(self.code, account.code.get())
     }
 
-    /// Whether a journal record is a transfer that is asked for, its stamp apart. A payment between shards is told by its payer's.
+    /// Returns whether a journal record is a transfer that matches the filter, ignoring its timestamp. A
+    /// cross-shard payment is returned only by the payer's shard.
     pub fn matches_transfer(&self, record: &Transfer) -> bool {
         record.is_transfer()
             && !record.flags.contains(TransferFlags::FROM_ELSEWHERE)
@@ -107,7 +108,7 @@ impl QueryFilter {
 /// One entry of an account.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Entry {
-    /// Its place in the journal.
+    /// The record's position in the journal.
     pub number: RecordNumber,
     /// The transfer.
     pub record: Transfer,
@@ -115,29 +116,29 @@ pub struct Entry {
     pub balances: Balances,
 }
 
-/// An account and what is reserved on it, at one moment.
+/// A consistent snapshot of an account and its reservations.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Position {
     /// The account.
     pub account: Account,
-    /// How far it may go beyond its flag's rule.
+    /// The amount by which the account may exceed the balance constraint of its flags.
     pub limit: Amount,
     /// Its open pending transfers, oldest first.
     pub pendings: Vec<OpenPending>,
 }
 
 impl Book {
-    /// The loan book as it stands. Reads every loan's record, and folds those that have no compact state.
+    /// Returns the current loan portfolio. Reads every loan's record and folds those without a compact state.
     pub fn portfolio(&self) -> Portfolio {
         self.loans.portfolio(&self.accounts)
     }
 
-    /// Every model with its decisions and loans, in the order in which they came.
+    /// Returns every model with its decisions and loans, in order of first use.
     pub fn model_performance(&self) -> Vec<ModelPerformance> {
         self.decisions.performance(&self.loans, &self.accounts)
     }
 
-    /// What stands beside an account's balance: its rule and holds, and its customer's record.
+    /// Returns an account's spending rule and holds, and its customer's record.
     pub fn agreed_on(&self, account_id: AccountId) -> Option<(AccountRestrictions, Option<Customer>)> {
         let slot = self.accounts.slot_of(account_id)?;
         let (restrictions, customer) = (self.purposes.get(slot), self.purposes.customers.whose(account_id));
@@ -145,12 +146,12 @@ impl Book {
             .then(|| (restrictions.cloned().unwrap_or_default(), customer.cloned()))
     }
 
-    /// The account with this id, as a client sees it.
+    /// Returns the account with this id, as a client sees it.
     pub fn account(&self, id: AccountId) -> Option<Account> {
         self.accounts.slot_of(id).map(|slot| shown(self.accounts.get(slot)))
     }
 
-    /// The account with this id and all that is reserved on it, in one read.
+    /// Returns the account with this id and all its reservations, in one read.
     pub fn position(&self, id: AccountId) -> Option<Position> {
         let slot = self.accounts.slot_of(id)?;
         let open = |pending: &crate::pendings::Pending| OpenPending {
@@ -170,7 +171,7 @@ impl Book {
         })
     }
 
-    /// Accounts that pass the filter, by stamp.
+    /// Returns the accounts that match the filter, ordered by timestamp.
     pub fn query_accounts(&self, filter: &QueryFilter) -> Vec<Account> {
         let Some(range) = filter.range() else { return Vec::new() };
         let slots = self.accounts.slot_at_stamp(range.min)
@@ -186,7 +187,7 @@ impl Book {
         }
     }
 
-    /// Transfers of the tail that pass the filter, by stamp, at most `filter.limit`.
+    /// Returns at most `filter.limit` matching transfers from the tail, ordered by timestamp.
     pub fn query_tail_transfers(&self, filter: &QueryFilter) -> Vec<Transfer> {
         let Some(range) = filter.range() else { return Vec::new() };
         self.collect_tail(filter.reversed, filter.limit, |record| {
@@ -194,7 +195,7 @@ impl Book {
         })
     }
 
-    /// Transfers of the tail of one account that pass the filter, by stamp, at most `filter.limit`.
+    /// Returns at most `filter.limit` matching transfers of one account from the tail, ordered by timestamp.
     pub fn tail_account_transfers(&self, filter: &AccountFilter) -> Vec<Transfer> {
         let Some(range) = filter.range() else { return Vec::new() };
         self.collect_tail(filter.reversed, filter.limit, |record| {
@@ -213,15 +214,15 @@ impl Book {
         }
     }
 
-    /// The balances after each transfer of the tail of one account that passes the filter.
+    /// Returns one account's balances after each matching transfer in the tail.
     pub fn tail_account_balances(&self, filter: &AccountFilter) -> Vec<BalanceLine> {
         let line = |entry: Entry| BalanceLine { timestamp: entry.record.timestamp, balances: entry.balances };
         let numbers = RecordNumber::ZERO..RecordNumber::MAX;
         self.tail_entries(filter, &numbers, |_| true).into_iter().map(line).collect()
     }
 
-    /// The transfers of the tail of one account that pass the filter, have one of these numbers and are `wanted`, each with
-    /// the account's balances after it.
+    /// Returns one account's transfers in the tail that match the filter, have a number in `numbers` and
+    /// satisfy the predicate, each with the account's balances after it.
     pub fn tail_entries(
         &self,
         filter: &AccountFilter,
@@ -244,7 +245,8 @@ impl Book {
             if entries.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         };
         if filter.reversed {
-            // Back from what the account has now: a page costs the records behind its last entry.
+            // Walk back from the current balances, so that a page costs only the records after its last
+            // entry.
             let mut closing = self.recorded_balances(slot);
             for chunk in self.tail.chunks().rev() {
                 match (AccountWalk { chunk, slot }).for_each_entry_rev(closing, &mut collect) {
@@ -262,12 +264,12 @@ impl Book {
         entries
     }
 
-    /// The number of the first record of the tail; that of the next record, where there is none.
+    /// Returns the number of the tail's first record, or of the next record if the tail is empty.
     pub fn tail_start(&self) -> RecordNumber {
         self.tail.chunks().next().map_or(self.tail.next_number(), Chunk::first)
     }
 
-    /// What an account had before a record, as far as records of the tail tell: `None` for an older one.
+    /// Returns an account's balances before a record, or `None` if the record is older than the tail.
     pub fn tail_balances_before(&self, slot: AccountSlot, number: RecordNumber) -> Option<Balances> {
         if number < self.tail_start() {
             return None;
@@ -281,7 +283,8 @@ impl Book {
             let Some(touch) = chunk.touches.iter().find(|touch| touch.slot == slot) else { continue };
             let mut before = touch.opening;
             if chunk.first() < number {
-                // Broken off or not, it is what it had at the last entry before.
+                // Whether or not the walk stops early, `before` ends up with the balances after the last
+                // earlier entry.
                 let _flow = (AccountWalk { chunk, slot }).for_each_entry(&mut |record_number, _: &Transfer, balances| {
                     if record_number >= number {
                         return ControlFlow::Break(());
@@ -295,8 +298,8 @@ impl Book {
         Some(self.recorded_balances(slot))
     }
 
-    /// Calls `note` with what each account had before a record, of those with an entry in the records of the tail from it
-    /// on; one account may come several times, the first counts.
+    /// Calls the callback with the balances before record `number` of each account that has an entry in the
+    /// tail from that record on. An account may be reported several times; the first report is the valid one.
     pub fn tail_standing(&self, number: RecordNumber, mut visit: impl FnMut(AccountSlot, Balances)) {
         for chunk in self.tail.chunks() {
             let preceding =
@@ -323,15 +326,15 @@ impl Book {
         }
     }
 
-    /// The record of the tail with that number.
+    /// Returns the tail's record with this number.
     pub fn tail_record(&self, number: RecordNumber) -> Option<&Transfer> {
         let chunk = self.tail.chunks().rev().find(|chunk| chunk.first() <= number)?;
         let position = number.get().saturating_sub(chunk.first().get());
         chunk.records.get(usize::try_from(position).ok()?)
     }
 
-    /// The number of the first record with a stamp at or above the given one, as far as records of the tail tell: `None`
-    /// where an older one may have it.
+    /// Returns the number of the first record with a timestamp at or after the given one, or `None` if that
+    /// record may be older than the tail.
     pub fn tail_number_at_stamp(&self, timestamp: Timestamp) -> Option<RecordNumber> {
         let is_below = |record: &Transfer| record.timestamp < timestamp;
         let mut found = None;
@@ -345,7 +348,8 @@ impl Book {
         found
     }
 
-    /// The number, plus one, of the newest sealed chunk with an entry of the account; zero where there is none.
+    /// Returns one plus the number of the newest sealed chunk with an entry of the account, or zero if there
+    /// is none.
     pub fn newest_sealed_chunk_of(&self, slot: AccountSlot) -> u32 {
         for chunk in self.tail.chunks() {
             if let Some(touch) = chunk.touches.iter().find(|touch| touch.slot == slot) {
@@ -358,29 +362,31 @@ impl Book {
 
 const REPLAY_INVARIANT: &str = "a record moves balances as it did when it was posted";
 
-/// The account with this place among a record's two.
+/// Returns the side of the account at this index among a record's two accounts.
 fn side(index: usize) -> AccountSide {
     if index == 0 { AccountSide::Debit } else { AccountSide::Credit }
 }
 
-/// Posts a record, which takes `released` back if it ends a reservation, to the balances of the account on that side.
+/// Applies a record to the balances of the account on the given side. If the record resolves a reservation,
+/// `released` is the amount released.
 fn post(balances: &mut Balances, side: AccountSide, record: &Transfer, released: Amount) {
     assert!(Movement::of(record.flags, record.amount, released).post(balances, side), "{REPLAY_INVARIANT}");
 }
 
-/// The reverse of [`post`].
+/// The inverse of [`post`].
 fn unpost(balances: &mut Balances, side: AccountSide, record: &Transfer, released: Amount) {
     assert!(Movement::of(record.flags, record.amount, released).take_back(balances, side), "{REPLAY_INVARIANT}");
 }
 
-/// One account's way through one chunk.
+/// A walk over one account's entries in one chunk.
 struct AccountWalk<'a> {
     chunk: &'a Chunk,
     slot: AccountSlot,
 }
 
 impl AccountWalk<'_> {
-    /// Calls `line` with every record that moves the account, and its balances after it, until it has enough.
+    /// Calls the callback with every record that affects the account and the balances after it, until the
+    /// callback breaks.
     fn for_each_entry(
         &self,
         visit: &mut impl FnMut(RecordNumber, &Transfer, Balances) -> ControlFlow<()>,
@@ -403,7 +409,8 @@ impl AccountWalk<'_> {
         ControlFlow::Continue(())
     }
 
-    /// The same from the newest on; `closing` is what the account has after the chunk, and what it had before is told.
+    /// Walks the account's records from newest to oldest. `closing` is the account's balances after the
+    /// chunk; returns the balances before it.
     fn for_each_entry_rev(
         &self,
         closing: Balances,

@@ -1,4 +1,4 @@
-//! Receivables as people ask for them.
+//! Receivable queries.
 
 use crate::account::Account;
 use crate::book::Book;
@@ -13,12 +13,12 @@ use crate::receivables::{DUE_CODE, RECOURSE_CODE};
 use crate::transfer::{Transfer, TransferFlags};
 
 impl Book {
-    /// Claims, their parts and how these changed hands.
+    /// Returns the register of claims, their parts and their assignments.
     pub fn receivables(&self) -> &Receivables {
         &self.receivables
     }
 
-    /// A claim that this book serves.
+    /// Returns a claim that this book serves.
     pub fn receivable(&self, id: u128) -> Option<ReceivableView> {
         self.receivable_at(self.receivables.find(id)?)
     }
@@ -49,12 +49,12 @@ impl Book {
         })
     }
 
-    /// The claims that an account owes, holds a part of, or has held one of, in the order in which they were confirmed.
+    /// Returns the claims that an account owes, or holds or has held a part of, in order of confirmation.
     pub fn receivables_of(&self, account: AccountId) -> Vec<ReceivableView> {
         self.receivables.claims_of(account).filter_map(|index| self.receivable_at(index)).collect()
     }
 
-    /// What is left under rules that are over and goes to accounts on other shards, as it is to be paid.
+    /// Returns the transfers that pay the remainders of ended rules to accounts on other shards.
     pub fn rest_payments(&self, limit: usize) -> Vec<Transfer> {
         let served = self.purposes.remainders.iter().filter_map(|(id, remainder)| {
             let account = self.accounts.get(remainder.from);
@@ -73,7 +73,7 @@ impl Book {
         served.map(payment).take(limit).collect()
     }
 
-    /// Payments over shards that are under way, the oldest first, as they are to be made.
+    /// Returns the transfers for in-flight cross-shard payments, oldest first.
     pub fn receivable_payments(&self, limit: usize) -> Vec<Transfer> {
         let to_transfer = |assignment: &Assignment| {
             let claim = self.receivables.claim(assignment.claim);
@@ -89,7 +89,7 @@ impl Book {
         self.receivables.in_flight_assignments().filter_map(to_transfer).take(limit).collect()
     }
 
-    /// How many days a claim is past due on the bank's day.
+    /// Returns the days past due of a claim on the current business date.
     fn days_past_due(&self, due_on: i32) -> u32 {
         u32::try_from(day(due_on).days_until(self.loans.today())).unwrap_or(0)
     }

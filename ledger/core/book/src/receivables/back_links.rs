@@ -1,14 +1,14 @@
-//! The lists of parts backwards: which part stands before another, and which is a claim's last. So a part is added or taken out
-//! without walking through all the others. It follows from the tables.
+//! Backward links for the lists of parts: each part's predecessor, and each claim's last part. They allow
+//! adding or removing a part without traversing its list, and are derived from the tables.
 //!
-//! As there, links are places plus one, and zero is none.
+//! As in the tables, a link is an index plus one, and zero means none.
 
-/// See the module.
+/// The backward links of all lists of parts. See the module documentation.
 #[derive(Default)]
 pub(super) struct BackLinks {
-    /// By place.
+    /// The predecessor of each part, by part index.
     previous: Vec<u32>,
-    /// By claim.
+    /// The last part of each claim, by claim index.
     last: Vec<u32>,
 }
 
@@ -25,18 +25,18 @@ fn set(links: &mut Vec<u32>, index: u32, link: u32) {
 }
 
 impl BackLinks {
-    /// The last part of a claim.
+    /// Returns the link to a claim's last part.
     pub(super) fn last(&self, claim: u32) -> u32 {
         get(&self.last, claim)
     }
 
-    /// A part is a claim's last from now on.
+    /// Appends a part to a claim's list.
     pub(super) fn push(&mut self, claim: u32, part_index: u32) {
         set(&mut self.previous, part_index, get(&self.last, claim));
         set(&mut self.last, claim, part_index.saturating_add(1));
     }
 
-    /// A part leaves its claim's list, in which `next` follows it; says which stood before it.
+    /// Removes a part, whose successor is `next`, from its claim's list. Returns the link to its predecessor.
     pub(super) fn remove(&mut self, claim: u32, part_index: u32, next: u32) -> u32 {
         let previous = get(&self.previous, part_index);
         match next.checked_sub(1) {

@@ -1,4 +1,4 @@
-//! Orders about receivables as bytes.
+//! Binary encoding of receivable operations.
 
 use super::order::{LateTerms, Passing, ReceivableAction, ReceivableOrder};
 use crate::codec::{Reader, Writer};

@@ -1,15 +1,18 @@
-//! What the bank earns on parts of claims that it has bought for less than they are worth.
+//! The bank's income on parts of claims that it bought at a discount.
 //!
-//! The discount on a part is income over its time: evenly for each day from that of the sale to the due day. A day-end posts the
-//! difference to the day before, holder's account against income, in one transfer for each of the bank's accounts. So when the
-//! debtor pays, nothing is left standing on the account that bought the part.
+//! The discount on a part is recognised as income on a straight-line basis, daily from the sale to the due
+//! date. Each day-end posts the change since the previous day, from the holder's account to income, in one
+//! transfer per bank account. When the debtor pays, the account that bought the part is therefore back at
+//! zero.
 //!
-//! Discounts of the same two days are one line, so a day costs as much as there are such pairs among the parts that are held.
-//! When a part goes, its line does too, and what the bank got for it beyond what it stood at is earned at once: the rest of the
-//! discount, penalty interest, or a loss where it was sold for less.
+//! Discounts with the same two dates are merged into one line, so the cost of a day-end is proportional to
+//! the number of distinct date pairs among the parts held. When a part leaves, its line is removed and the
+//! proceeds above its carrying amount are recognised immediately: the rest of the discount, penalty interest,
+//! or a loss if it was sold for less.
 //!
-//! **Invariant.** The lines of a holder are those of the parts that it bought and has, by the claims' handovers
-//! ([`Receivables::bought_by`]). **Limit.** Bought by an account on another shard than the debtor's, a part earns nothing here.
+//! **Invariant.** A holder's lines are those of the parts that it bought and still holds, according to the
+//! claims' assignments ([`Receivables::bought_by`]). **Limit.** A part bought by an account on a different
+//! shard from the debtor's earns nothing here.
 
 use super::register::Receivables;
 use super::tables::{FAILED, Hand, Assignment, BOUGHT_BY_BANK, IN_FLIGHT};
@@ -20,34 +23,34 @@ use num_rational::BigRational;
 use num_traits::{ToPrimitive, Zero};
 use std::collections::{BTreeMap, VecDeque};
 
-/// The day from which a discount is earned, and the one by which it is.
+/// The first day of a discount's accrual and the day by which it is fully earned.
 type AccrualPeriod = (i32, i32);
 
 /// Discounts in minor units.
 pub(crate) type DiscountLines = BTreeMap<AccrualPeriod, i128>;
 
-/// What one of the bank's accounts earns.
+/// The discount income of one of the bank's accounts.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct EarnedDiscounts {
     pub(crate) lines: DiscountLines,
-    /// What of the lines stands in the general ledger.
+    /// The part of the lines that is already posted to the general ledger.
     pub(crate) posted: i128,
-    /// What is earned beside the lines and is still to be posted.
+    /// Other income that is earned but not posted yet.
     pub(crate) due: i128,
 }
 
 impl EarnedDiscounts {
-    /// What of the lines is earned when a day begins, to the minor unit, half to even.
+    /// Returns the discount earned by the start of a day, rounded half to even to the minor unit.
     pub(crate) fn earned_by(&self, day: i32) -> i128 {
         earned_by(&self.lines, day)
     }
 
-    /// What is to be posted when a day begins.
+    /// Returns the amount to post at the start of a day.
     pub(crate) fn to_post(&self, day: i32) -> i128 {
         self.earned_by(day).saturating_sub(self.posted).saturating_add(self.due)
     }
 
-    /// Lines that were some are others.
+    /// Replaces the lines `before` with the lines `after`.
     pub(crate) fn replace_lines(&mut self, before: &DiscountLines, after: &DiscountLines) {
         let before = before.iter().map(|(days, discount)| (*days, discount.saturating_neg()));
         for (days, discount) in before.chain(after.iter().map(|(days, discount)| (*days, *discount))) {
@@ -64,7 +67,7 @@ impl EarnedDiscounts {
     }
 }
 
-/// What of some lines is earned when a day begins.
+/// Returns the discount earned on `lines` by the start of a day.
 pub(crate) fn earned_by(lines: &DiscountLines, day: i32) -> i128 {
     let rational = |number: i128| BigRational::from_integer(BigInt::from(number));
     let mut exact = BigRational::zero();
@@ -80,7 +83,7 @@ pub(crate) fn earned_by(lines: &DiscountLines, day: i32) -> i128 {
     floor.to_i128().unwrap_or(0).saturating_add(i128::from(rounds_up))
 }
 
-/// A part that somebody holds.
+/// A part of a claim held by one account.
 struct BoughtPart {
     from: i32,
     amount: u128,
@@ -88,7 +91,8 @@ struct BoughtPart {
 }
 
 impl Receivables {
-    /// The discounts that an account bought and still has of a claim, those of its oldest parts going first; `without` one handover.
+    /// Returns the discounts on the parts of a claim that an account bought and still holds, disposing of its
+    /// oldest parts first. `without` excludes one assignment.
     pub(crate) fn bought_by(&self, claim: u32, holder: AccountId, without: Option<u32>) -> DiscountLines {
         let mut held: VecDeque<BoughtPart> = VecDeque::new();
         let mut next = self.claim(claim).first_assignment;
@@ -119,8 +123,9 @@ impl Receivables {
         lines
     }
 
-    /// Follows a handover that is done: what a holder bought earns, what leaves a holder is settled. `banks` says which of the
-    /// two sides, giver and taker, are accounts of the bank.
+    /// Updates the discounts after a completed assignment: a bought part starts to earn, and a part that
+    /// leaves its holder is settled. The flags indicate whether the assignor and the assignee are accounts of
+    /// the bank.
     pub(crate) fn update_discounts(&mut self, index: u32, is_bank_side: [bool; 2]) {
         let assignment = *self.assignment(index);
         let Assignment { claim, from, to, amount, price, .. } = assignment;
@@ -130,7 +135,8 @@ impl Receivables {
             if !is_bank_account {
                 continue;
             }
-            // By the invariant a holder without lines has no discount, and most have none: then the claim's history is not gone through.
+            // By the invariant, a holder without lines has no discount. That is the common case, and it
+            // avoids scanning the claim's history.
             let has_lines = self.discounts.get(&holder).is_some_and(|earned| !earned.lines.is_empty());
             let buys = holder == to && assignment.has(BOUGHT_BY_BANK);
             let lines = |without| {
@@ -139,10 +145,11 @@ impl Receivables {
             let (before, after) = (lines(Some(index)), lines(None));
             let released_discount: i128 = before.values().sum::<i128>().saturating_sub(after.values().sum());
             let gain = match (assignment.kind(), side) {
-                // The rest of the discount is earned, and what is paid beyond the amount, or lost what is not.
+                // Recognise the rest of the discount, plus any excess of the price over the amount, or less
+                // any shortfall.
                 (Some(Hand::Sold | Hand::Paid | Hand::Returned), 0) => released_discount.saturating_add(price_excess),
                 (Some(Hand::Passed), 0) => released_discount,
-                // Who answers for a part pays penalty interest with it.
+                // The party liable under recourse also pays the part's penalty interest.
                 (Some(Hand::Returned), _) => price_excess.saturating_neg(),
                 (Some(Hand::Confirmed | Hand::Passed | Hand::Sold | Hand::Paid) | None, _) => 0,
             };
@@ -158,12 +165,12 @@ impl Receivables {
         }
     }
 
-    /// Whether something is earned or to be posted.
+    /// Returns whether any discount is accruing or waiting to be posted.
     pub(crate) fn has_discounts(&self) -> bool {
         !self.discounts.is_empty()
     }
 
-    /// Notes that what was to be posted when a day began is.
+    /// Records that the amount due at the start of a day has been posted.
     pub(crate) fn mark_posted(&mut self, holder: AccountId, day: i32) {
         let Some(earned) = self.discounts.get_mut(&holder) else { return };
         (earned.posted, earned.due) = (earned.earned_by(day), 0);
@@ -172,8 +179,8 @@ impl Receivables {
         }
     }
 
-    /// Parts what is earned on claims of debtors who move to another shard from all else; what was earned of it by a day goes
-    /// with it.
+    /// Separates the discounts on claims whose debtors move to another shard from the rest. The income earned
+    /// on them by `day` moves with them.
     pub(crate) fn split_discounts(&mut self, moves: impl Fn(AccountId) -> bool, is_parent: bool, day: i32) {
         if self.discounts.is_empty() {
             return;
@@ -205,7 +212,7 @@ impl Receivables {
     }
 }
 
-/// Takes an amount out of parts, the oldest first: of each part's discount as much as of the part.
+/// Removes an amount from the parts, oldest first, reducing each part's discount pro rata.
 fn remove_fifo(held: &mut VecDeque<BoughtPart>, mut amount: u128) {
     while amount > 0
         && let Some(oldest) = held.front_mut()
@@ -215,7 +222,7 @@ fn remove_fifo(held: &mut VecDeque<BoughtPart>, mut amount: u128) {
             held.pop_front();
             continue;
         }
-        // Both are at most the largest claim, so their product fits.
+        // Both factors are at most the maximum claim amount, so the product does not overflow.
         let discount = oldest.discount.saturating_mul(amount).checked_div(oldest.amount).unwrap_or(0);
         oldest.discount = oldest.discount.saturating_sub(discount);
         oldest.amount = oldest.amount.saturating_sub(amount);

@@ -1,98 +1,99 @@
-//! What is ordered about receivables.
+//! Commands for receivables.
 
 use crate::loan::product::ProductId;
 use crate::quantity::{AccountId, Amount};
 use fen_terms::Day;
 
-/// An order about one claim.
+/// An operation on one receivable.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReceivableOrder {
-    /// Which claim.
+    /// The id of the receivable.
     pub receivable_id: u128,
-    /// What.
+    /// The action to perform.
     pub act: ReceivableAction,
 }
 
-/// See [`ReceivableOrder`].
+/// The action of a [`ReceivableOrder`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ReceivableAction {
-    /// The debtor confirms what it owes.
+    /// The debtor confirms a debt.
     Confirm {
-        /// Whom.
+        /// The supplier to whom the debt is owed.
         supplier: AccountId,
-        /// How much.
+        /// The amount owed.
         amount: Amount,
-        /// The day that is the last to pay.
+        /// The last day for payment.
         due_on: Day,
-        /// The supplier's account is on another shard, and was found there.
+        /// Whether the supplier's account is on another shard and has been verified there.
         is_elsewhere: bool,
-        /// What becomes of what is not paid by then.
+        /// The terms for any amount that is unpaid after the due date.
         late: LateTerms,
     },
-    /// A holder passes a part on.
+    /// A holder assigns a part of the receivable.
     Pass(Passing),
-    /// A holder sells a part: the new holder pays the price in the same step.
+    /// A holder sells a part of the receivable. The new holder pays the price in the same step.
     Sell {
-        /// The part.
+        /// The part being sold.
         passing: Passing,
-        /// What it pays.
+        /// The price that the buyer pays.
         price: Amount,
     },
-    /// What became of a payment over shards. No client may order it.
+    /// The outcome of a cross-shard payment. Clients cannot submit this operation.
     Settle {
-        /// Of the payment.
+        /// The id of the payment.
         id: u128,
         /// Whether the money has arrived.
         is_paid: bool,
     },
 }
 
-/// What is agreed for what the debtor does not pay when it is due.
+/// The terms agreed for amounts that the debtor does not pay when due.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct LateTerms {
-    /// The penalty interest that holders get, in millionths a year, a year being 360 days.
+    /// The penalty interest paid to holders, in millionths per 360-day year.
     pub penalty_rate: u32,
-    /// The loan product by which the debtor owes from then on what the bank holds; zero is none.
+    /// The loan product under which the debtor then owes the bank's share. Zero means none.
     pub product_id: ProductId,
 }
 
 impl LateTerms {
-    /// Millionths of 360 days.
+    /// The denominator of penalty interest: one million times 360 days.
     pub(crate) const RATE_DENOMINATOR: u128 = 360_000_000;
-    /// The highest penalty interest: a thousand per cent a year.
+    /// The maximum penalty rate: 1,000 percent per year.
     pub const PENALTY_RATE_MAX: u32 = 10_000_000;
 
-    /// The penalty interest on an amount that is paid so many days late, rounded half up to the minor unit.
+    /// Returns the penalty interest on an amount paid `days` days late, rounded half up to the minor unit.
     pub fn penalty(self, amount: u128, days: u32) -> u128 {
         let numerator = amount.saturating_mul(self.rate_for(days));
         numerator.saturating_add(Self::RATE_DENOMINATOR / 2) / Self::RATE_DENOMINATOR
     }
 
-    /// The penalty interest for so many days, in parts of [`Self::WHOLE`].
+    /// Returns the penalty rate for `days` days, as a numerator over [`Self::RATE_DENOMINATOR`].
     pub(crate) fn rate_for(self, days: u32) -> u128 {
         u128::from(self.penalty_rate).saturating_mul(u128::from(days))
     }
 }
 
-/// A part that goes from one holder to another.
+/// An assignment of part of a receivable from one holder to another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Passing {
-    /// Names it: asked for again, it is done once. The payment of a sale has the same id.
+    /// The idempotency key: a retry with the same id is executed only once. The payment of a sale has the
+    /// same id.
     pub id: u128,
-    /// Who holds the part.
+    /// The current holder of the part.
     pub from: AccountId,
-    /// Who is to hold it.
+    /// The new holder.
     pub to: AccountId,
-    /// How much of the claim.
+    /// The amount of the receivable that is assigned.
     pub amount: Amount,
-    /// Whether `from` pays if the debtor does not.
+    /// Whether `from` is liable if the debtor does not pay.
     pub with_recourse: bool,
-    /// The account of `to` is on another shard, and was found there.
+    /// Whether the account of `to` is on another shard and has been verified there.
     pub is_elsewhere: bool,
 }
 
 impl ReceivableAction {
-    /// The id of a sale, and of its payment.
+    /// Returns the id of a sale, which is also the id of its payment.
     pub fn sale(&self) -> Option<u128> {
         match self {
             Self::Sell { passing: assignment, .. } => Some(assignment.id),
@@ -100,7 +101,7 @@ impl ReceivableAction {
         }
     }
 
-    /// Who gives a part, and who gets one, beside the debtor.
+    /// Returns the accounts that give or receive a part, other than the debtor.
     pub fn holders(&self) -> Vec<AccountId> {
         match self {
             Self::Confirm { supplier, .. } => vec![*supplier],
@@ -109,7 +110,7 @@ impl ReceivableAction {
         }
     }
 
-    /// The part that changes hands.
+    /// Returns the assignment, if the operation has one.
     pub fn passing(&self) -> Option<&Passing> {
         match self {
             Self::Pass(assignment) | Self::Sell { passing: assignment, .. } => Some(assignment),

@@ -1,7 +1,8 @@
-//! Claims, their parts, and how these changed hands.
+//! The register of claims, their parts, and the assignments of those parts.
 //!
-//! **Invariants.** The parts of a claim are a list that adds up to what is outstanding; no two parts of it have the same holder, the
-//! same backers and the same state. Every index follows from the tables, so a checkpoint holds tables alone.
+//! **Invariants.** The parts of a claim form a list whose amounts add up to the outstanding amount. No two
+//! parts of a claim have the same holder, guarantors and state. Every index is derived from the tables, so a
+//! checkpoint holds only the tables.
 
 use super::discounts::EarnedDiscounts;
 use super::back_links::BackLinks;
@@ -16,30 +17,30 @@ use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::IntoBytes;
 
-/// See the module.
+/// The register of receivables. See the module documentation.
 #[derive(Default)]
 pub struct Receivables {
     pub(super) claims: Claims,
     parts: Parts,
     assignments: Assignments,
     guarantors: Guarantors,
-    /// The number, plus one, of a place for a part that is free; its `next` is another.
+    /// The index, plus one, of the head of the free list of parts, which is linked through `next`.
     free: u32,
     by_id: BTreeMap<u128, u32>,
     assignments_by_id: BTreeMap<u128, u32>,
-    /// Who owes or held a part, and of which claim.
+    /// The claims that each account owes or has held a part of.
     by_account: BTreeSet<(AccountId, u32)>,
     wakes: BTreeSet<(i32, u32)>,
     in_flight: BTreeSet<u32>,
     guarantor_indices: BTreeMap<(AccountId, u32), u32>,
-    /// Where a holder's parts of a claim are, the oldest first.
+    /// The indices of each holder's parts of a claim, oldest first.
     by_holder: BTreeMap<(u32, AccountId), Vec<u32>>,
     back_links: BackLinks,
-    /// What the bank's accounts earn on what they bought.
+    /// The discount income that the bank's accounts earn on the parts that they bought.
     pub(crate) discounts: BTreeMap<AccountId, EarnedDiscounts>,
 }
 
-/// The four tables and the free place, as a checkpoint has them.
+/// The four tables and the head of the free list, as stored in a checkpoint.
 #[derive(Default)]
 pub(crate) struct ReceivableTables {
     pub(crate) bytes: Vec<u8>,
@@ -49,11 +50,11 @@ pub(crate) struct ReceivableTables {
     pub(crate) guarantors: Guarantors,
 }
 
-/// Which part of a holder's is meant.
+/// A filter that selects among a holder's parts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct PartFilter {
     pub(crate) holder: AccountId,
-    /// All, or those with this backer.
+    /// Selects only the parts with this guarantor, or all parts if `None`.
     pub(crate) guarantor: Option<u32>,
     pub(crate) reserved_for: u32,
 }
@@ -75,7 +76,7 @@ impl Receivables {
         self.by_id.get(&id).copied()
     }
 
-    /// Who owes a claim, also where another shard serves its account.
+    /// Returns the debtor of a claim, even if another shard serves the debtor's account.
     pub fn debtor_of(&self, id: u128) -> Option<AccountId> {
         self.find(id).map(|index| self.claim(index).debtor)
     }
@@ -92,18 +93,18 @@ impl Receivables {
         self.assignments.get(to_usize(index))
     }
 
-    /// Who answers for a part, the one who is asked first before the others.
+    /// Returns the guarantors of a part, in order of recourse.
     pub(crate) fn guarantors_of(&self, guarantor: u32) -> impl Iterator<Item = AccountId> + '_ {
         let of = |number: u32| number.checked_sub(1).map(|position| self.guarantors.get(to_usize(position)));
         core::iter::successors(of(guarantor), move |guarantor| of(guarantor.previous)).map(|guarantor| guarantor.account)
     }
 
-    /// Who answered for a part before its last backer did.
+    /// Returns the link to the guarantor that precedes the given one.
     pub(crate) fn previous_guarantor(&self, guarantor: u32) -> u32 {
         guarantor.checked_sub(1).map_or(0, |position| self.guarantors.get(to_usize(position)).previous)
     }
 
-    /// The backers of a part that comes to an account: nobody answers to himself.
+    /// Returns the guarantors of a part that passes to `holder`, who cannot have recourse against themselves.
     pub(crate) fn guarantors_excluding(&self, holder: AccountId, mut guarantor: u32) -> u32 {
         while self.guarantors_of(guarantor).next() == Some(holder) {
             guarantor = self.previous_guarantor(guarantor);
@@ -111,7 +112,8 @@ impl Receivables {
         guarantor
     }
 
-    /// The number, plus one, of somebody who answers, and of who answered before.
+    /// Returns the index, plus one, of the record for a guarantor and its predecessors. Creates the record if
+    /// necessary.
     pub(crate) fn intern_guarantor(&mut self, account: AccountId, before: u32) -> u32 {
         if let Some(existing) = self.guarantor_indices.get(&(account, before)) {
             return *existing;
@@ -122,19 +124,19 @@ impl Receivables {
         number
     }
 
-    /// The parts of a claim, the oldest first.
+    /// Returns the parts of a claim, oldest first.
     pub(crate) fn parts_of(&self, index: u32) -> impl Iterator<Item = &Part> + '_ {
         let of = |number: u32| number.checked_sub(1).map(|position| self.parts.get(to_usize(position)));
         core::iter::successors(of(self.claim(index).first_part), move |part| of(part.next))
     }
 
-    /// The handovers of a claim, the first first.
+    /// Returns the assignments of a claim, oldest first.
     pub(crate) fn assignments_of(&self, index: u32) -> impl Iterator<Item = &Assignment> + '_ {
         let of = |number: u32| number.checked_sub(1).map(|position| self.assignment(position));
         core::iter::successors(of(self.claim(index).first_assignment), move |assignment| of(assignment.next))
     }
 
-    /// Claims that an account owes, or has held a part of, in the order in which they were confirmed.
+    /// Returns the claims that an account owes or has held a part of, in order of confirmation.
     pub(crate) fn claims_of(&self, account: AccountId) -> impl Iterator<Item = u32> + '_ {
         self.by_account.range((account, 0)..=(account, u32::MAX)).map(|(_, index)| *index)
     }
@@ -154,7 +156,7 @@ impl Receivables {
         }
     }
 
-    /// Writes down that a part changes hands.
+    /// Records the assignment of a part.
     pub(crate) fn record_assignment(&mut self, assignment: Assignment) -> u32 {
         let index = to_u32(self.assignments.push(assignment));
         let link = index.saturating_add(1);
@@ -170,7 +172,7 @@ impl Receivables {
 
     fn index_assignment(&mut self, index: u32) {
         let assignment = *self.assignment(index);
-        // A claim's first handover bears its id, which is no handover's own.
+        // A claim's first assignment has the claim's id rather than an id of its own.
         if self.claim(assignment.claim).first_assignment == index.saturating_add(1) {
             self.by_account.insert((assignment.from, assignment.claim));
         } else {
@@ -186,17 +188,17 @@ impl Receivables {
         }
     }
 
-    /// The money for a part has arrived, although its payment was taken for refused.
+    /// Marks the payment for a part as delivered after it was considered rejected.
     pub(crate) fn mark_delivered_late(&mut self, index: u32) {
         self.assignments.get_mut(to_usize(index)).state &= !FAILED;
     }
 
-    /// The bank bought a part, so that what it paid less is income.
+    /// Marks a part as bought by the bank, so that the discount is income.
     pub(crate) fn mark_bought_by_bank(&mut self, index: u32) {
         self.assignments.get_mut(to_usize(index)).state |= BOUGHT_BY_BANK;
     }
 
-    /// A payment over shards has arrived, or was refused.
+    /// Records that a cross-shard payment was delivered or rejected.
     pub(crate) fn complete_payment(&mut self, index: u32, is_paid: bool) {
         self.in_flight.remove(&index);
         let assignment = self.assignments.get_mut(to_usize(index));
@@ -206,23 +208,23 @@ impl Receivables {
         }
     }
 
-    /// Handovers whose payment is under way, the oldest first.
+    /// Returns the assignments whose payment is in flight, oldest first.
     pub(crate) fn in_flight_assignments(&self) -> impl Iterator<Item = &Assignment> + '_ {
         self.in_flight.iter().map(|index| self.assignment(*index))
     }
 
-    /// What somebody holds of a claim, without what is set aside.
+    /// Returns the amount of a claim that an account holds, excluding reserved parts.
     pub(crate) fn held_by(&self, index: u32, holder: AccountId) -> u128 {
         let holder_parts = self.part_indices(index, holder).iter().map(|position| self.parts.get(to_usize(*position)));
         holder_parts.filter(|part| part.reserved_for == 0).fold(0, |sum, part| sum.saturating_add(part.amount))
     }
 
-    /// Where somebody's parts of a claim are, the oldest first.
+    /// Returns the indices of an account's parts of a claim, oldest first.
     fn part_indices(&self, index: u32, holder: AccountId) -> &[u32] {
         self.by_holder.get(&(index, holder)).map_or(&[], Vec::as_slice)
     }
 
-    /// Takes an amount out of parts, the oldest first, and says what came from which backer's.
+    /// Removes an amount from the matching parts, oldest first. Returns the amount taken for each guarantor.
     pub(crate) fn take(&mut self, index: u32, filter: PartFilter, amount: u128) -> Vec<(u32, u128)> {
         let (mut remaining, mut taken) = (amount, Vec::new());
         for position in self.part_indices(index, filter.holder).to_vec() {
@@ -245,7 +247,7 @@ impl Receivables {
         taken
     }
 
-    /// Takes a part out of its claim's list.
+    /// Removes a part from its claim's list.
     fn unlink(&mut self, index: u32, position: u32) {
         let Part { next, holder, .. } = *self.parts.get(to_usize(position));
         let before = self.back_links.remove(index, position, next);
@@ -265,7 +267,7 @@ impl Receivables {
         claim.parts = claim.parts.saturating_sub(1);
     }
 
-    /// Gives somebody a part of a claim; `aside` is the handover for which it is set aside.
+    /// Adds a part of a claim to a holder. `reserved_for` is the assignment for which the part is reserved.
     pub(crate) fn add_part(&mut self, index: u32, (holder, guarantor, reserved_for): (AccountId, u32, u32), amount: u128) {
         let is_same = |part: &Part| (part.guarantor, part.reserved_for) == (guarantor, reserved_for);
         let existing = self.part_indices(index, holder).iter().find(|position| is_same(self.parts.get(to_usize(**position))));
@@ -292,25 +294,25 @@ impl Receivables {
         claim.parts = claim.parts.saturating_add(1);
     }
 
-    /// Takes the last part of a claim's list into the indexes.
+    /// Adds the last part of a claim's list to the indexes.
     fn index_part(&mut self, index: u32, position: u32) {
         let holder = self.parts.get(to_usize(position)).holder;
         self.back_links.push(index, position);
         self.by_holder.entry((index, holder)).or_default().push(position);
     }
 
-    /// The debtor has paid so much.
+    /// Records a payment by the debtor.
     pub(crate) fn pay(&mut self, index: u32, amount: u128) {
         let claim = self.claims.get_mut(to_usize(index));
         claim.outstanding = claim.outstanding.saturating_sub(amount);
     }
 
-    /// The first day at whose beginning a claim is to be paid.
+    /// Returns the first day at the start of which a claim is due for payment.
     pub(crate) fn first_wake(&self) -> Option<Day> {
         self.wakes.first().map(|(on, _)| day(*on))
     }
 
-    /// The first claim that is to be paid by a day.
+    /// Returns the first claim that is due for payment by the given day.
     pub(crate) fn next_due(&self, by: Day) -> Option<u32> {
         self.wakes.first().filter(|(on, _)| *on <= by.number()).map(|(_, index)| *index)
     }
@@ -325,7 +327,7 @@ impl Receivables {
         }
     }
 
-    /// Each claim whose parts do not add up, in words.
+    /// Returns an error message for each claim whose parts do not add up.
     pub fn faults(&self) -> Vec<String> {
         let mut errors = Vec::new();
         for index in 0..to_u32(self.claims.len()) {
@@ -366,7 +368,7 @@ impl Receivables {
             || self.guarantors.has_frozen()
     }
 
-    /// The lengths of the tables, as bytes; none for a book without receivables.
+    /// Serializes the table lengths. Empty for a book without receivables.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         if !self.claims.is_empty() {
@@ -380,10 +382,10 @@ impl Receivables {
         writer.bytes
     }
 
-    /// The receivables of a checkpoint.
+    /// Restores the receivables from a checkpoint.
     ///
     /// # Errors
-    /// In words, where bytes and tables are not those of one book.
+    /// Returns an error message if the bytes and the tables are inconsistent.
     pub(crate) fn restore(tables: ReceivableTables) -> Result<Self, String> {
         Self::read(tables).ok_or_else(|| "the receivables of the checkpoint make no sense".to_owned())
     }
@@ -426,7 +428,7 @@ impl Receivables {
         Some(receivables)
     }
 
-    /// Whether every number names a record that is there, and no list bites its tail.
+    /// Returns whether every link points to an existing record and no list has a cycle.
     fn has_valid_links(&self, [claims, parts, assignments, guarantors, free]: [u32; 5]) -> bool {
         let claims_valid = self.claims.iter().all(|claim| {
             claim.first_part <= parts && claim.first_assignment <= assignments && claim.last_assignment <= assignments
@@ -445,7 +447,7 @@ impl Receivables {
         claims_valid && assignments_valid && guarantors_valid && parts_valid && free <= parts && self.lists_terminate(parts)
     }
 
-    /// Whether the claims' lists of parts have no more parts than there are.
+    /// Returns whether the claims' lists together contain no more parts than exist.
     fn lists_terminate(&self, parts: u32) -> bool {
         let mut remaining = to_usize(parts);
         (0..to_u32(self.claims.len())).all(|index| {
@@ -456,7 +458,7 @@ impl Receivables {
         })
     }
 
-    /// Hands out all that receivables are, as bytes: equal for equal books.
+    /// Passes the complete receivables state to a callback as bytes. Equal books produce equal bytes.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         if self.claims.is_empty() {
             return;
@@ -469,7 +471,7 @@ impl Receivables {
     }
 }
 
-/// The day of a number that a record holds.
+/// Converts a day number stored in a record to a day.
 pub(crate) fn day(number: i32) -> Day {
     Day::from_number(number).unwrap_or(Day::MAX)
 }
@@ -478,7 +480,7 @@ pub(crate) fn day(number: i32) -> Day {
 mod tests {
     use super::*;
 
-    /// Parts go about at random; what the indexes say of a holder is what a walk through all parts says.
+    /// Assigns parts at random and checks each holder's indexed total against a scan of all parts.
     #[test]
     fn holder_index_matches_a_full_scan() {
         let holders = [1, 2, 3, 4, 5].map(AccountId::new);

@@ -1,4 +1,5 @@
-//! Sales that take others back: the same part for the same price, the other way round, under the id that follows from the first one's.
+//! Reversals of sales. A reversal sells the same part for the same price in the opposite direction, under an
+//! id derived from that of the original sale.
 
 use super::order::Passing;
 use super::register::Receivables;
@@ -7,7 +8,8 @@ use crate::quantity::{Amount, TransferId};
 use crate::reversal::attempts_before;
 
 impl Receivables {
-    /// The payment of the sale that another one takes back, and how many tries to do so were refused before.
+    /// Returns the payment of the sale that another sale reverses, and the number of earlier reversal
+    /// attempts that were rejected.
     pub(crate) fn reversed_sale(&self, reversal: &Assignment) -> Option<(TransferId, u64)> {
         let is_opposite = |sale: &&Assignment| {
             let is_done = !sale.has(FAILED) && !sale.has(IN_FLIGHT);
@@ -25,7 +27,7 @@ impl Receivables {
 }
 
 impl Assignment {
-    /// A part of a claim that is to be sold.
+    /// Creates the assignment for a sale of part of a claim.
     pub(crate) fn for_sale(claim: u32, request: &Passing, price: Amount) -> Self {
         let (amount, price) = (request.amount.get(), price.get());
         Self { id: request.id, from: request.from, to: request.to, amount, price, claim, ..Self::default() }

@@ -1,9 +1,9 @@
-//! Why an order about a receivable was refused, in checking order; the numbers are for ever.
+//! Reasons for rejecting a receivable command, in validation order. The status numbers never change.
 
 use fen_terms::named;
 
 named! {
-    /// The answer to an order about a receivable. The first that applies, in this order, is the answer.
+    /// The result of a receivable command: the first status in this order that applies.
     #[allow(missing_docs, reason = "each name says its rule in words")]
     ReceivableStatus: u16 {
         ReceivableIdMustNotBeZero = 10, "receivable_id_must_not_be_zero";

@@ -1,4 +1,4 @@
-//! The records that receivables are kept in.
+//! The record types that store receivables.
 
 use super::order::LateTerms;
 use crate::pages::{PagedTable, per_page};
@@ -6,71 +6,71 @@ use crate::quantity::{AccountId, LedgerCode};
 use fen_terms::named;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// Nothing is to be paid at any day-end.
+/// The wake date of a claim with nothing to pay at any day-end.
 pub(crate) const NEVER: i32 = i32::MAX;
 
-/// Who passed the part on answers for it.
+/// The assignor is liable for the part.
 pub(crate) const WITH_RECOURSE: u16 = 1;
-/// Its payment is on its way to another shard.
+/// The assignment's payment is in flight to another shard.
 pub(crate) const IN_FLIGHT: u16 = 2;
-/// Its payment was refused: nothing changed hands.
+/// The assignment's payment was rejected, so nothing was assigned.
 pub(crate) const FAILED: u16 = 4;
-/// The bank bought it: what it paid less is income over the part's time.
+/// The bank bought the part. The discount is income over the part's remaining term.
 pub(crate) const BOUGHT_BY_BANK: u16 = 8;
 
 named! {
-    /// How a part came into other hands.
+    /// The way in which a part changed holders.
     Hand {
         /// The debtor confirmed it.
         Confirmed = 1, "confirmed";
-        /// It was passed on.
+        /// It was assigned.
         Passed = 2, "passed";
         /// It was sold.
         Sold = 3, "sold";
         /// The debtor paid it.
         Paid = 4, "paid";
-        /// Who answers for it paid its holder and has it back.
+        /// A guarantor paid the holder and got the part back.
         Returned = 5, "returned";
     }
 }
 
-/// A claim.
+/// The stored record of a claim.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct Claim {
     pub(crate) id: u128,
-    /// What was confirmed.
+    /// The confirmed amount.
     pub(crate) amount: u128,
-    /// What of it the debtor has not paid.
+    /// The amount that the debtor has not paid.
     pub(crate) outstanding: u128,
     pub(crate) debtor: AccountId,
-    /// By which loan product the debtor owes what the bank holds and is not paid.
+    /// The loan product under which the debtor owes the bank's unpaid share.
     pub(crate) product: u128,
     pub(crate) ledger: LedgerCode,
     pub(crate) due_on: i32,
     pub(crate) confirmed_on: i32,
-    /// The day at whose beginning it is to be paid.
+    /// The day at the start of which the claim is due for payment.
     pub(crate) wakes_on: i32,
-    /// The number, plus one, of its first part.
+    /// The index, plus one, of the first part.
     pub(crate) first_part: u32,
     pub(crate) parts: u32,
-    /// The number, plus one, of its first handover, and of its last.
+    /// The indices, plus one, of the first and the last assignment.
     pub(crate) first_assignment: u32,
     pub(crate) last_assignment: u32,
-    /// In millionths a year.
+    /// The penalty rate in millionths per year.
     pub(crate) penalty_rate: u32,
-    /// What was held of the debtor's money when it was confirmed, in two halves: the lower one first.
+    /// The amount of the debtor's funds on hold at confirmation, in two halves with the lower one first.
     pub(crate) held: [u32; 2],
     pub(crate) reserved: u32,
 }
 
 impl Claim {
-    /// What was held of the debtor's money by then.
+    /// Returns the amount of the debtor's funds on hold at confirmation.
     pub(crate) fn held(&self) -> u64 {
         u64::from(self.held[1]) << 32 | u64::from(self.held[0])
     }
 
-    /// The same claim, where so much was held.
+    /// Returns the claim with the given amount on hold.
     pub(crate) fn with_held(self, held: u128) -> Self {
         let held = u64::try_from(held).unwrap_or(u64::MAX);
         let half = |half: u64| u32::try_from(half & u64::from(u32::MAX)).unwrap_or(u32::MAX);
@@ -82,22 +82,22 @@ impl Claim {
     }
 }
 
-/// What one account holds of a claim.
+/// One account's share of a claim.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct Part {
     pub(crate) holder: AccountId,
     pub(crate) amount: u128,
-    /// The number, plus one, of who answers for it.
+    /// The index, plus one, of the part's guarantor.
     pub(crate) guarantor: u32,
-    /// The number, plus one, of the next part.
+    /// The index, plus one, of the next part.
     pub(crate) next: u32,
-    /// The number, plus one, of the handover for which it is set aside.
+    /// The index, plus one, of the assignment for which the part is reserved.
     pub(crate) reserved_for: u32,
     pub(crate) reserved: u32,
 }
 
-/// A part changed hands: from whom, to whom; the money went the other way.
+/// An assignment of a part from one holder to another. Any payment goes in the opposite direction.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct Assignment {
@@ -105,14 +105,14 @@ pub(crate) struct Assignment {
     pub(crate) from: AccountId,
     pub(crate) to: AccountId,
     pub(crate) amount: u128,
-    /// What was paid for it.
+    /// The price paid for the part.
     pub(crate) price: u128,
     pub(crate) claim: u32,
-    /// The number, plus one, of the claim's next one.
+    /// The index, plus one, of the claim's next assignment.
     pub(crate) next: u32,
     pub(crate) on: i32,
     pub(crate) kind: u16,
-    /// [`WITH_RECOURSE`], [`UNDER_WAY`], [`FAILED`], [`IS_THE_BANKS`].
+    /// [`WITH_RECOURSE`], [`IN_FLIGHT`], [`FAILED`], [`BOUGHT_BY_BANK`].
     pub(crate) state: u16,
 }
 
@@ -126,21 +126,21 @@ impl Assignment {
     }
 }
 
-/// Somebody who answers for parts that he passed on, and who answered for them before.
+/// An assignor who is liable for the parts that they assigned, linked to the previous guarantor.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct Guarantor {
     pub(crate) account: AccountId,
-    /// The number, plus one, of the one before.
+    /// The index, plus one, of the previous guarantor.
     pub(crate) previous: u32,
     pub(crate) reserved: [u32; 3],
 }
 
-/// Claims in the order in which they were confirmed.
+/// Claims in order of confirmation.
 pub(crate) type Claims = PagedTable<Claim, { per_page::<Claim>() }>;
-/// Parts, free places among them.
+/// Parts, including free slots.
 pub(crate) type Parts = PagedTable<Part, { per_page::<Part>() }>;
-/// Handovers in their order.
+/// Assignments in chronological order.
 pub(crate) type Assignments = PagedTable<Assignment, { per_page::<Assignment>() }>;
-/// Who answers.
+/// Guarantors.
 pub(crate) type Guarantors = PagedTable<Guarantor, { per_page::<Guarantor>() }>;

@@ -1,4 +1,4 @@
-//! A receivable as people ask for it.
+//! The view of a receivable that queries return.
 
 use super::order::LateTerms;
 use super::register::day;
@@ -9,70 +9,70 @@ use fen_terms::Day;
 
 pub use super::tables::Hand as How;
 
-/// A claim of today.
+/// The current state of a receivable.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ReceivableView {
-    /// Its id.
+    /// The receivable's id.
     pub id: u128,
-    /// Who owes it.
+    /// The debtor's account.
     pub debtor: AccountId,
-    /// In which currency.
+    /// The currency.
     pub ledger: LedgerCode,
-    /// What was confirmed.
+    /// The confirmed amount.
     pub amount: Amount,
-    /// What of it is not paid.
+    /// The unpaid amount.
     pub outstanding: Amount,
-    /// When it was confirmed.
+    /// The date of confirmation.
     pub confirmed_on: Day,
-    /// The last day to pay.
+    /// The last day for payment.
     pub due_on: Day,
-    /// What becomes of what is not paid by then.
+    /// The terms for any amount that is unpaid after the due date.
     pub late: LateTerms,
-    /// How many days it is past due, by the bank's day.
+    /// The number of days past due, as of the business date.
     pub days_past_due: u32,
-    /// How sound it is, by the days past due of loans.
+    /// The risk class, using the days-past-due thresholds of loans.
     pub class: Class,
-    /// Who holds it.
+    /// The current holders.
     pub holdings: Vec<Holding>,
-    /// How it came there, the first first.
+    /// The assignment history, oldest first.
     pub handovers: Vec<AssignmentView>,
 }
 
-/// What somebody holds of a claim.
+/// One holder's share of a receivable.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Holding {
-    /// Who.
+    /// The holder's account.
     pub account_id: AccountId,
-    /// How much.
+    /// The amount held.
     pub amount: Amount,
-    /// Who pays if the debtor does not, the one who is asked first before the others.
+    /// The accounts that are liable if the debtor does not pay, in order of recourse.
     pub recourse_to: Vec<AccountId>,
-    /// Its payment is on its way.
+    /// Whether the payment for this share is in flight.
     pub is_under_way: bool,
 }
 
-/// A part changed hands.
+/// An assignment of part of a receivable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AssignmentView {
-    /// Its id; of a payment the transfer's.
+    /// The assignment's id. For a payment, this is the transfer's id.
     pub id: u128,
-    /// How.
+    /// The kind of assignment.
     pub how: How,
-    /// Who held it.
+    /// The previous holder.
     pub from: AccountId,
-    /// Who holds it then; the debtor where it is paid.
+    /// The new holder, or the debtor if the part was paid.
     pub to: AccountId,
-    /// How much of the claim.
+    /// The amount of the receivable that was assigned.
     pub amount: Amount,
-    /// What was paid for it.
+    /// The price paid.
     pub price: Amount,
-    /// On which business date.
+    /// The business date of the assignment.
     pub on: Day,
-    /// Whether `from` answers for it.
+    /// Whether `from` is liable for the part.
     pub with_recourse: bool,
-    /// Its payment is on its way.
+    /// Whether the payment is in flight.
     pub is_under_way: bool,
-    /// Its payment was refused, and nothing changed hands.
+    /// Whether the payment was rejected, so that nothing was assigned.
     pub has_failed: bool,
 }
 

@@ -1,5 +1,6 @@
-//! Checkpoints and crashes: the book is frozen and its pages taken a few at a time while commands go on; then all
-//! memory is lost, and what the last whole checkpoint and the log since give must be the book that was.
+//! Checkpoints and crashes. The book is frozen and its pages are copied a few at a time while commands
+//! continue. After a simulated crash, the last complete checkpoint plus the subsequent log must reproduce the
+//! book.
 
 use super::pair::Sealed;
 use fen_book::snapshot::{Header, Restore, Table, TablePage};
@@ -8,7 +9,7 @@ use fen_book::{
 };
 use std::collections::BTreeMap;
 
-/// A command as the log keeps it.
+/// An owned copy of a logged command.
 pub(crate) enum LoggedCommand {
     CreateAccounts(Vec<Account>),
     CreateTransfers(Vec<Transfer>),
@@ -59,27 +60,27 @@ impl LoggedCommand {
     }
 }
 
-/// The pages of the last whole checkpoint, and what has been applied since its moment.
+/// The header and pages of the last complete checkpoint.
 #[derive(Default)]
 struct Checkpoint {
     header: Header,
     pages: BTreeMap<(u16, u32), Vec<u8>>,
 }
 
-/// What of a checkpoint has been taken so far.
+/// The part of a checkpoint that has been copied so far.
 struct PartialCheckpoint {
     header: Header,
     pages: Vec<TablePage>,
-    /// How long the log was at its moment.
+    /// The length of the log when the checkpoint started.
     log_from: usize,
 }
 
-/// What outlives the book's memory.
+/// The state that survives a crash.
 #[derive(Default)]
 pub(crate) struct Disk {
     checkpoint: Checkpoint,
     in_progress: Option<PartialCheckpoint>,
-    /// Commands since the checkpoint's moment, and their answers.
+    /// The commands since the checkpoint started, with their replies.
     log: Vec<(LoggedCommand, Timestamp, Reply)>,
 }
 
@@ -92,7 +93,7 @@ impl Disk {
         self.in_progress.is_some()
     }
 
-    /// Begins a checkpoint, or takes a few pages of the one that is being written.
+    /// Starts a checkpoint, or copies a few more pages of the one in progress.
     pub(crate) fn advance_checkpoint(&mut self, book: &mut Book, pages_max: usize) {
         let Some(in_progress) = &mut self.in_progress else {
             let frozen = book.freeze();
@@ -106,7 +107,7 @@ impl Disk {
         }
         let finished = self.in_progress.take().expect("a checkpoint was being written");
         self.checkpoint.header = finished.header;
-        // The open chunk is written anew by every checkpoint; of the tables, only what changed.
+        // Every checkpoint rewrites the open chunk; of the other tables it writes only changed pages.
         let chunk_tables = [Table::Records, Table::Touches, Table::PartPosts].map(Table::number);
         self.checkpoint.pages.retain(|(table, _), _| !chunk_tables.contains(table));
         for page in finished.pages {
@@ -115,8 +116,8 @@ impl Disk {
         self.log.drain(..finished.log_from);
     }
 
-    /// The book after a crash: the last whole checkpoint, and every command since, which must be answered as before.
-    /// Chunks that were sealed after the checkpoint's moment are not yet known to its book: they fill again.
+    /// Recovers the book from the last complete checkpoint and replays the log, asserting identical replies.
+    /// The checkpoint does not know chunks that were sealed after it started; the replay fills them again.
     pub(crate) fn recover(&mut self, sealed: &mut Sealed) -> Book {
         self.in_progress = None;
         sealed.truncate(self.checkpoint.header.chunk);

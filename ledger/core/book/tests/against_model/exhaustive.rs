@@ -1,7 +1,8 @@
-//! Every short sequence of commands from a small alphabet, each in a world of its own: three accounts (limited on
-//! either side, or not), amounts of nothing, one and all there is.
+//! Exhaustively runs every short sequence of commands over a small alphabet. Each sequence has its own three
+//! accounts (limited on either side, or unlimited) and uses amounts of zero, one and the maximum.
 //!
-//! All worlds live in one book, on ids of their own; each has a new model. So the book must also keep them apart.
+//! All sequences run in one book with disjoint ids, each against a fresh model, so the book must also keep
+//! them isolated.
 
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Book, Code, Command, LedgerCode, Prefetch, Timestamp,
@@ -9,8 +10,8 @@ use fen_book::{
 };
 use fen_model::Model;
 
-/// What can happen. Accounts are 0 (may not be overdrawn), 1 (no limit), 2 (may not be overpaid); a pending
-/// transfer is named by the place of its command in the sequence.
+/// An action in a sequence. The accounts are 0 (may not be overdrawn), 1 (no limit) and 2 (may not be
+/// overpaid). A pending transfer is identified by the position of its command in the sequence.
 #[derive(Clone, Copy, Debug)]
 enum Action {
     Pay(usize, usize, Size),
@@ -21,9 +22,9 @@ enum Action {
     Fill(usize, usize),
     Post(usize, Size),
     Void(usize),
-    /// There and on: the second leg needs the first.
+    /// A chain of two legs, where the second depends on the first.
     Chain(usize, usize, usize),
-    /// The last command once more.
+    /// Repeats the last command.
     Retry,
     Wait,
 }
@@ -97,14 +98,14 @@ const LARGE_ALPHABET: &[Action] = &[
 
 const SECOND: u64 = 1_000_000_000;
 
-/// All worlds.
+/// The book shared by all sequences.
 struct Harness {
     book: Book,
     clock: Timestamp,
     count: u128,
 }
 
-/// One sequence being lived through.
+/// The state of one running sequence.
 struct Scenario {
     model: Model,
     first_id: u128,
@@ -116,7 +117,8 @@ impl Scenario {
         AccountId::new(self.first_id + index as u128)
     }
 
-    /// The id of the transfer that the command in this place makes; a chain's second has one a hundred above.
+    /// Returns the id of the transfer created at this position. The second leg of a chain uses the id plus
+    /// 100.
     fn transfer(&self, position: usize) -> TransferId {
         TransferId::new(self.first_id + 10 + position as u128)
     }
@@ -208,7 +210,7 @@ impl Harness {
         assert_eq!(book_result, model_result, "book (left) and model answer differently to {command:?}");
     }
 
-    /// Lives through one sequence, compared after every command.
+    /// Runs one sequence, comparing book and model after every command.
     fn run(&mut self, actions: &[Action]) {
         self.count += 1;
         let mut scenario = Scenario { model: Model::new(), first_id: self.count << 16, last: Vec::new() };
@@ -244,7 +246,7 @@ impl Harness {
         self.evict_oldest_chunk();
     }
 
-    /// No world looks back into another's, so a full chunk can go.
+    /// Sequences never refer to each other's records, so a full chunk can be evicted.
     fn evict_oldest_chunk(&mut self) {
         let oldest = self.book.tail().full_chunks().next().map(|chunk| chunk.number);
         if let Some(number) = oldest {
@@ -252,7 +254,7 @@ impl Harness {
         }
     }
 
-    /// Every sequence of exactly `length` acts.
+    /// Runs every sequence of exactly `length` actions.
     fn every_sequence(&mut self, alphabet: &[Action], length: usize) {
         let mut indexes = vec![0; length];
         loop {
@@ -267,7 +269,7 @@ impl Harness {
     }
 }
 
-/// Tells the sequence when something went wrong in it.
+/// Prints the current sequence if the test panics.
 struct SequenceGuard<'a>(&'a [Action]);
 
 impl Drop for SequenceGuard<'_> {

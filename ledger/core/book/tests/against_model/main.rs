@@ -1,7 +1,9 @@
-//! The book beside the naive model, command by command: same answers, same balances, same reservations.
+//! Compares the book with a naive model after each command: replies, balances and reservations must be
+//! identical.
 //!
-//! `random` biases seeded commands so that they collide; `small_worlds` goes through every short sequence of a small
-//! alphabet; `sealed` lets the journal's chunks fill, be forgotten and be prefetched under the same random commands.
+//! `random` generates seeded commands that are biased to collide. `exhaustive` enumerates every short
+//! sequence over a small alphabet. `sealed` runs the same random commands while journal chunks fill up, are
+//! evicted and are prefetched.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 

@@ -1,4 +1,4 @@
-//! A book and a model that are given the same commands and must agree after each.
+//! A book and a model that receive the same commands and must agree after each.
 
 use super::crash::Disk;
 use fen_book::{
@@ -9,7 +9,7 @@ use fen_model::Model;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-/// See the module's words.
+/// A book paired with its model. See the module documentation.
 pub(crate) struct Pair {
     pub(crate) book: Book,
     pub(crate) model: Model,
@@ -18,7 +18,7 @@ pub(crate) struct Pair {
     pub(crate) disk: Disk,
 }
 
-/// The chunks that the book was told to forget, and the indexes that storage keeps over them.
+/// The chunks evicted from the book, and the indexes that storage maintains over them.
 #[derive(Default)]
 pub(crate) struct Sealed {
     pub(crate) chunks: Vec<Arc<Chunk>>,
@@ -39,14 +39,14 @@ impl Sealed {
         self.chunks.push(chunk);
     }
 
-    /// Forgets what was sealed from this chunk on.
+    /// Discards the sealed chunks from this number onwards.
     pub(crate) fn truncate(&mut self, number: u32) {
         let chunks = std::mem::take(&mut self.chunks);
         *self = Self::default();
         chunks.into_iter().filter(|chunk| chunk.number < number).for_each(|chunk| self.add(chunk));
     }
 
-    /// What storage finds for a command before the book sees it.
+    /// Prefetches the records that a command needs, as storage would.
     pub(crate) fn prefetch(&self, command: &Command<'_>) -> Prefetch {
         let mut prefetch = Prefetch::nothing();
         let referenced = Named::by(command);
@@ -83,7 +83,7 @@ impl Pair {
         }
     }
 
-    /// Gives both the command at the next stamps; the answers must be the same.
+    /// Applies the command to both at the next timestamps and asserts identical replies.
     pub(crate) fn apply(&mut self, command: &Command<'_>) -> Reply {
         self.clock = Timestamp::new(self.clock.get() + u64::try_from(command.stamp_count()).unwrap());
         let prefetch = self.sealed.prefetch(command);
@@ -94,7 +94,7 @@ impl Pair {
         book_result
     }
 
-    /// Begins a checkpoint or goes on with it. What is no longer in the open chunk must be sealed by its end.
+    /// Starts or continues a checkpoint. All full chunks must be sealed before it completes.
     pub(crate) fn checkpoint(&mut self, pages_max: usize) {
         if !self.disk.is_writing() {
             while self.book.tail().full_chunks().next().is_some() {
@@ -104,7 +104,7 @@ impl Pair {
         self.disk.advance_checkpoint(&mut self.book, pages_max);
     }
 
-    /// All memory is lost.
+    /// Simulates a crash and recovers the book.
     pub(crate) fn crash(&mut self) {
         self.book = self.disk.recover(&mut self.sealed);
     }
@@ -118,7 +118,7 @@ impl Pair {
         self.apply(&Command::Pulse);
     }
 
-    /// These accounts must have the same balances, flags and reservations in both.
+    /// Asserts that these accounts have the same balances, flags and reservations in both.
     pub(crate) fn compare_accounts(&self, ids: &[AccountId]) {
         for (id, model_result) in ids.iter().zip(self.model.lookup_accounts(ids)) {
             assert_eq!(self.book.account(*id), model_result, "book (left) and model differ in account {id}");
@@ -128,7 +128,7 @@ impl Pair {
         }
     }
 
-    /// These transfers must be the same in both.
+    /// Asserts that these transfers are identical in both.
     pub(crate) fn compare_transfers(&self, ids: &[TransferId]) {
         for (id, model_result) in ids.iter().zip(self.model.lookup_transfers(ids)) {
             let record = self.book.tail().find(*id).or_else(|| self.sealed.records.get(id));
@@ -142,7 +142,8 @@ impl Pair {
         assert_eq!(book_result, self.model.query_accounts(filter), "book (left) and model differ in {filter:?}");
     }
 
-    /// The tail of what the model finds, oldest first; all of it where nothing is sealed.
+    /// Asserts that the book returns the newest part of the model's results, or all of them if nothing is
+    /// sealed.
     pub(crate) fn compare_transfer_queries(&self, filter: &QueryFilter) {
         let book_result = self.book.query_tail_transfers(filter);
         let model_result = self.model.query_transfers(filter);
@@ -179,7 +180,7 @@ impl Pair {
         }
     }
 
-    /// Takes over the oldest full chunk and lets the book forget it, if there is one.
+    /// Moves the oldest full chunk, if any, to storage and evicts it from the book.
     pub(crate) fn seal_oldest(&mut self) {
         let oldest = self.book.tail().full_chunks().next().cloned();
         if let Some(chunk) = oldest {
@@ -188,7 +189,7 @@ impl Pair {
         }
     }
 
-    /// Where the journal's chunks say that an account has entries must be where it has them.
+    /// Asserts that an account's chain of chunks lists exactly the chunks in which it has entries.
     pub(crate) fn compare_chunk_chain(&self, id: AccountId) {
         let Some(slot) = self.book.accounts().slot_of(id) else { return };
         let touches_account = |chunk: &Chunk| {

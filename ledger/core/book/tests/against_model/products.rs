@@ -1,20 +1,22 @@
-//! Products among the random commands: their control accounts, which nobody but the bank moves, and ids of the bank's own.
+//! Products in the random commands, to cover their control accounts, which only the bank may post to, and the
+//! bank's reserved ids.
 
 use super::random::Scenario;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::product::{Band, Product};
 use fen_book::{Command, LedgerCode};
 
-/// The product of the stories.
+/// The product used in the scenarios.
 const PRODUCT: u128 = 7;
 
-/// Drawn, it stands for [`OF_THE_BANK`].
+/// The generated value that stands for [`BANK_RESERVED_ID`].
 pub(crate) const BANK_SENTINEL: u64 = u64::MAX - 1;
 
-/// As an account, the product's control account for principal; as a transfer, one that the bank itself would make.
+/// As an account id, the product's principal control account; as a transfer id, one reserved for the bank.
 pub(crate) const BANK_RESERVED_ID: u128 = (u64::MAX as u128) << 64 | PRODUCT << 8;
 
-/// An id that was drawn: the largest stands for the largest there is, the one below it for what is the bank's own.
+/// Widens a generated id. The maximum maps to the maximum id, and the value below it to the bank's reserved
+/// id.
 pub(crate) fn widen_id(generated: u64) -> u128 {
     match generated {
         u64::MAX => u128::MAX,
@@ -24,7 +26,8 @@ pub(crate) fn widen_id(generated: u64) -> u128 {
 }
 
 impl Scenario {
-    /// The product's first version, or a further one, or the same again; seldom in another currency.
+    /// Registers the product's first version, a new version or the same one again, occasionally in another
+    /// currency.
     pub(crate) fn put_product(&mut self) {
         let product = Product {
             id: PRODUCT,

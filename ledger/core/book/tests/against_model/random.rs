@@ -1,5 +1,5 @@
-//! Seeded random commands, biased to collide: few accounts, few ids, retries, chains, timeouts that end to the
-//! nanosecond, imports on and around taken stamps.
+//! Seeded random commands, biased to collide: few accounts, few ids, retries, chains, timeouts at nanosecond
+//! boundaries, and imports at and around used timestamps.
 
 use super::pair::Pair;
 use super::products::{BANK_SENTINEL, BANK_RESERVED_ID, widen_id};
@@ -13,12 +13,12 @@ use std::collections::BTreeMap;
 const SECOND: u64 = 1_000_000_000;
 const START: u64 = 1_000_000 * SECOND;
 
-/// A xorshift generator: the same seed gives the same story on every machine.
+/// A xorshift generator. The same seed produces the same scenario on every machine.
 pub(crate) struct Rng(u64);
 
 impl Rng {
     pub(crate) fn new(seed: u64) -> Self {
-        // Neighbouring seeds must not give neighbouring stories.
+        // Adjacent seeds must not produce similar scenarios.
         Self(seed.wrapping_mul(0x9E37_79B9_7F4A_7C15) | 1)
     }
 
@@ -29,12 +29,12 @@ impl Rng {
         self.0.wrapping_mul(0x2545_F491_4F6C_DD1D) >> 16
     }
 
-    /// From zero to below `n`.
+    /// Returns a number from zero up to but excluding `n`.
     pub(crate) fn below(&mut self, n: u64) -> u64 {
         self.next_u64() % n
     }
 
-    /// True once in `n`.
+    /// Returns `true` with a probability of 1 in `n`.
     pub(crate) fn once_in(&mut self, n: u64) -> bool {
         self.below(n) == 0
     }
@@ -44,10 +44,10 @@ impl Rng {
     }
 }
 
-/// The accounts that stories are about.
+/// The number of accounts in a scenario.
 const ACCOUNTS: u64 = 6;
 
-/// What every story begins with: all accounts but two, most of them without a limit.
+/// Returns the initial accounts of a scenario: all but two, most of them without a limit.
 fn first_accounts(rng: &mut Rng) -> Vec<Account> {
     let kinds = [
         AccountFlags::NONE,
@@ -66,16 +66,16 @@ fn first_accounts(rng: &mut Rng) -> Vec<Account> {
     (1..ACCOUNTS - 1).map(account).collect()
 }
 
-/// One story: a pair, and what to collide with.
+/// One scenario: a book and model pair, and earlier values to collide with.
 pub(crate) struct Scenario {
     pub(crate) pair: Pair,
     pub(crate) rng: Rng,
-    /// Ids are drawn from a window that moves on slowly.
+    /// The start of the slowly advancing window from which ids are chosen.
     first_id: u64,
     pendings: Vec<u64>,
-    /// How often each status came up.
+    /// How often each status occurred.
     pub(crate) statuses: BTreeMap<CreateTransferStatus, u64>,
-    /// How many chains of several reservations were ended.
+    /// The number of ended chains that had more than one reservation.
     pub(crate) multi_member_chain_ends: usize,
     chain_ends: Vec<u64>,
     sent: Vec<Transfer>,
@@ -108,7 +108,7 @@ impl Scenario {
         small.chain([BANK_RESERVED_ID]).map(AccountId::new).collect()
     }
 
-    /// One random command, and what must hold after it.
+    /// Applies one random command and checks the accounts afterwards.
     pub(crate) fn step(&mut self) {
         match self.rng.below(25) {
             0..=1 => self.open_accounts(),
@@ -123,7 +123,7 @@ impl Scenario {
         self.pair.compare_accounts(&Self::account_ids());
     }
 
-    /// Checkpoints go on beside the commands; sometimes everything is lost and comes back.
+    /// Advances a checkpoint between commands, and occasionally crashes and recovers.
     pub(crate) fn checkpoint_or_crash(&mut self, odds: u64) {
         if self.rng.once_in(3) {
             let pages_max = 1 + usize::try_from(self.rng.below(3)).unwrap();
@@ -188,7 +188,7 @@ impl Scenario {
         1 + self.rng.below(last)
     }
 
-    /// Mostly an id of its own; now and then one that was used or will be.
+    /// Returns a fresh id most of the time, and occasionally one that was or will be used.
     fn transfer_id(&mut self) -> u64 {
         if self.rng.once_in(8) {
             return self.first_id.saturating_sub(6) + self.rng.below(9);
@@ -227,7 +227,7 @@ impl Scenario {
     fn pass_time(&mut self) {
         let next = self.pair.book.next_expiry().map(|end| end.get().saturating_sub(self.pair.clock.get()));
         let nanoseconds = match next {
-            // Just before the next expiry, so that the following events straddle it.
+            // Stop just before the next expiry, so that the following events straddle it.
             Some(remaining) if self.rng.once_in(2) => remaining.saturating_sub(self.rng.below(6)),
             Some(_) | None => self.rng.choose(&[1, 10, SECOND / 2, SECOND, 3 * SECOND]),
         };
@@ -259,7 +259,7 @@ impl Scenario {
         self.sent.extend(events);
     }
 
-    /// Sends a batch, now and then asking for the balances after each.
+    /// Sends a batch, occasionally requesting the balances after each transfer.
     fn send(&mut self, events: &[Transfer]) -> Vec<Outcome<CreateTransferStatus>> {
         if self.rng.once_in(4) {
             let Reply::Receipts(receipts) = self.pair.apply(&Command::CreateTransfersWithBalances(events))
@@ -306,7 +306,7 @@ impl Scenario {
         self.pair.apply(&Command::SetLimits(&events));
     }
 
-    /// Reservations linked together, between accounts that are there.
+    /// Creates a chain of linked reservations between existing accounts.
     fn reserve_in_chain(&mut self) {
         let count = 2 + self.rng.below(3);
         let event = |number| {
@@ -323,7 +323,7 @@ impl Scenario {
                 flags: if number + 1 < count { flags.with(TransferFlags::LINKED) } else { flags },
                 ..Transfer::default()
             };
-            // A member may be of another kind: it is no part of what is ended.
+            // A member may be a non-pending transfer, which ending the chain does not affect.
             if self.rng.once_in(6) {
                 let flags = valid.flags.without(TransferFlags::PENDING);
                 return Transfer { flags, timeout: TimeoutSeconds::ZERO, ..valid };
@@ -370,7 +370,7 @@ impl Scenario {
             panic!("ends of chains were asked for");
         };
         self.multi_member_chain_ends += outcomes.iter().filter(|outcome| outcome.members > 1).count();
-        // Its members' ids may be taken now.
+        // The chain's members may have used the next ids.
         self.first_id += self.rng.below(5);
     }
 
@@ -414,7 +414,8 @@ impl Scenario {
         self.with_fields(flags, imported)
     }
 
-    /// A reservation that closes an account: seldom, or nothing else would happen.
+    /// Returns flags for a reservation that occasionally closes an account. Frequent closing would block
+    /// everything else.
     fn closing(&mut self) -> TransferFlags {
         let side = self.rng.choose(&[TransferFlags::CLOSING_DEBIT, TransferFlags::CLOSING_CREDIT]);
         let closes = self.rng.once_in(3);
@@ -468,12 +469,12 @@ impl Scenario {
         }
     }
 
-    /// What is right, but for once in a while.
+    /// Returns the valid value, or occasionally an invalid one.
     fn mostly<T: Copy>(&mut self, valid: T, invalid: &[T]) -> T {
         if self.rng.once_in(100) { self.rng.choose(invalid) } else { valid }
     }
 
-    /// Something that was sent before, as it was or with one field changed.
+    /// Returns a previously sent transfer, unchanged or with one field modified.
     fn retry(&mut self) -> Transfer {
         let recent = self.sent.len().saturating_sub(20);
         let mut event = self.rng.choose(&self.sent[recent..]);
@@ -495,7 +496,7 @@ impl Scenario {
         event
     }
 
-    /// Everything that can be asked, compared.
+    /// Compares the results of all kinds of queries.
     pub(crate) fn compare_queries(&mut self) {
         let ids: Vec<_> = (0..self.first_id + 12).map(|id| TransferId::new(id.into())).collect();
         self.pair.compare_transfers(&ids);
@@ -550,7 +551,7 @@ impl Scenario {
     }
 }
 
-/// Says which seed was running when something went wrong.
+/// Prints the current seed if the test panics.
 pub(crate) struct SeedGuard(pub(crate) u64);
 
 impl Drop for SeedGuard {
@@ -561,7 +562,7 @@ impl Drop for SeedGuard {
     }
 }
 
-/// The seeds to run: `count` of them, or `FEN_SEEDS` where it is given; `FEN_SEED` alone, where that is.
+/// Returns the seeds to run: `count` by default, `FEN_SEEDS` if set, or only `FEN_SEED` if that is set.
 pub(crate) fn seeds(count: u64) -> std::ops::Range<u64> {
     let from_env =
         |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a seed is a number"));
@@ -592,11 +593,11 @@ fn random_commands_match_the_model() {
     }
     println!("{multi_member_chain_ends} chains were ended whole; {statuses:?}");
     if is_full_run {
-        // A story that never comes near a rule proves nothing about it.
+        // Check coverage: scenarios that never trigger a rule prove nothing about it.
         let missing = CreateTransferStatus::ALL.iter().filter(|status| {
             !statuses.contains_key(status)
                 && !CreateTransferStatus::OF_SEVERAL_SHARDS.contains(status)
-                // The model has no spending rules; `purpose.rs` has a test for each of their refusals.
+                // The model has no spending rules; `purpose.rs` tests each of their rejections.
                 && !CreateTransferStatus::OF_RULES.contains(status)
         });
         assert!(multi_member_chain_ends > 0);

@@ -1,4 +1,4 @@
-//! Random commands while the journal's chunks fill up, are forgotten, and are prefetched.
+//! Random commands while the journal's chunks fill up, are evicted and are prefetched.
 
 use super::random::{SeedGuard, Scenario, seeds};
 use fen_book::{
@@ -6,11 +6,12 @@ use fen_book::{
     Timestamp, Transfer, TransferId,
 };
 
-/// An account that there never is: what it is asked to pay burns an id, which takes a place in the journal.
+/// An account that never exists. A transfer from it burns an id, which adds a record to the journal.
 const MISSING_ACCOUNT: AccountId = AccountId::new(1 << 90);
 const FILLER_IDS: u128 = 1 << 100;
 
-/// Fills the open chunk but for `left` records, with ids that the model need not know of.
+/// Fills the open chunk until `free_records` records remain free, using ids that the model does not need to
+/// know.
 fn fill(scenario: &mut Scenario, free_records: usize) {
     let pair = &mut scenario.pair;
     let in_chunk = pair.book.tail().open_chunk().records.len();

@@ -1,10 +1,10 @@
-//! What tests of the book share: a disk that keeps checkpoints page by page, as storage does.
+//! Shared test helper: an in-memory disk that stores checkpoints page by page, like the storage layer.
 
 use fen_book::Book;
 use fen_book::snapshot::{Header, Restore, Table};
 use std::collections::BTreeMap;
 
-/// The pages of the last checkpoint, and its header.
+/// The pages and header of the last checkpoint.
 #[derive(Default)]
 pub(crate) struct Pages {
     pages: BTreeMap<(u16, u32), Vec<u8>>,
@@ -12,7 +12,7 @@ pub(crate) struct Pages {
 }
 
 impl Pages {
-    /// Takes a checkpoint of the book: what changed since the last one.
+    /// Takes an incremental checkpoint of the book.
     pub(crate) fn checkpoint(&mut self, book: &mut Book, pages_max: usize) {
         let frozen = book.freeze();
         let rewritten_tables: Vec<u16> = Table::OF_OPEN_CHUNK.iter().map(|table| table.number()).collect();
@@ -29,7 +29,7 @@ impl Pages {
         self.header = frozen.header;
     }
 
-    /// The book of the last checkpoint.
+    /// Restores the book from the last checkpoint.
     pub(crate) fn restore(&self) -> Book {
         let mut restore = Restore::of(&self.header).unwrap();
         for ((table, page), bytes) in &self.pages {
@@ -39,7 +39,7 @@ impl Pages {
     }
 }
 
-/// All that the loan side of a book is.
+/// Serializes the entire loan state of a book.
 pub(crate) fn loan_state_bytes(book: &Book) -> Vec<u8> {
     let mut bytes = Vec::new();
     book.loans().feed(&mut |part| bytes.extend_from_slice(part));

@@ -1,5 +1,5 @@
-//! What the books post to deposits by themselves follows from terms: nobody takes it back or has it count from another day, and an account
-//! that takes nothing keeps no day open.
+//! Tests of the ledger's own postings to deposits. They follow from the terms, so they cannot be reversed or
+//! given another value date, and an account that rejects them does not block day-end.
 
 use super::{Bank, CASH, SAVINGS, day, terms};
 use fen_book::agreement::command::AgreementAction;
@@ -50,7 +50,7 @@ fn closed_control_account_does_not_block_day_end() {
         bank.open(day("2026-01-01"), false);
         bank.pay(1_000_000);
         bank.advance_to(day("2026-01-03"));
-        // 10,000.00 at 3.65 % earn 1.00 a day.
+        // 10,000.00 at 3.65 % earns 1.00 a day.
         let payable = deposit_control_account(5, DepositRole::InterestPayable);
         assert_eq!(bank.balance(payable), 200);
         let closing = Transfer {
@@ -71,7 +71,8 @@ fn closed_control_account_does_not_block_day_end() {
     }
 }
 
-/// 10,000.00 that were paid on 1 February at 3.65 % earn 28.00 by its end. From the 15th on they earn 14.00 of these.
+/// 10,000.00 deposited on 1 February at 3.65 % earns 28.00 by the end of the month. Valued on the 15th, it
+/// earns only 14.00.
 #[test]
 fn reversed_interest_is_not_income() {
     for (version, expense, income) in [(Behaviour::NEWEST, -1_400, 0), (Behaviour::FOURTH, -2_800, 1_400)] {

@@ -1,4 +1,4 @@
-//! Certificates: money that is bound for a term.
+//! Tests of certificates (term deposits).
 
 use super::*;
 
@@ -28,7 +28,7 @@ fn certificate_pays_at_maturity_and_less_on_early_withdrawal() {
     assert_eq!(closed_early.close(), Status::Created);
     assert_eq!(closed_early.earned().0, 1_000, "100 days at a tenth of the rate");
 
-    // What is taken out has the lower rate from its first day on, and the rest the agreed one.
+    // The withdrawn part earns the lower rate from its first day, and the rest earns the agreed rate.
     let mut partly_withdrawn = start_bank();
     partly_withdrawn.advance_to(day("2026-04-11"));
     partly_withdrawn.pay(-400_000);
@@ -66,7 +66,8 @@ fn paid_certificate_interest_can_be_withdrawn_any_time() {
     };
     let yearly =
         DepositTerms { term: Some(Term::Months(36)), ..terms(PostingEvery::Year, Compounding::None) };
-    // The 100,000 that are taken out after 731 days keep the agreed rate, or have a tenth of it from their first day on.
+    // The 100,000 withdrawn after 731 days either keeps the agreed rate or earns a tenth of it from its first
+    // day.
     let afterwards = 900_000 * 365 / 10_000;
     for (early, expected_total) in
         [(None, 73_000 + 10 + afterwards), (Some(early), 73_000 - (7_300 - 731) + afterwards)]

@@ -1,5 +1,6 @@
-//! Random terms and lives: books that are led day by day post what the calculation of a whole life says, and however many days are closed
-//! at once. `interest()` is the one rule; its own tests hold it against days and published cases.
+//! Property tests with random terms and scenarios. A book must post what the whole-lifetime calculation
+//! gives, whether days are closed one at a time or many at once. `interest()` is the reference; its own tests
+//! check it against daily calculations and published cases.
 
 use super::{Bank, SAVINGS, day};
 use fen_book::TransferId;
@@ -44,7 +45,7 @@ fn tax() -> impl Strategy<Value = Option<Withholding>> {
     prop::option::weighted(0.3, tax)
 }
 
-/// Terms of savings, of every kind that a product can state.
+/// Generates savings terms of every kind that a product can specify.
 fn savings() -> impl Strategy<Value = DepositTerms> {
     let rates = (
         tiers(),
@@ -98,17 +99,17 @@ fn savings() -> impl Strategy<Value = DepositTerms> {
     })
 }
 
-/// What comes and goes, each so many days after the one before.
+/// Generates deposits and withdrawals, each with the number of days since the previous one.
 fn moves() -> impl Strategy<Value = Vec<(i64, i128)>> {
     prop::collection::vec((1_i64..70, prop_oneof![3 => 1_i128..900_000, 2 => -300_000_i128..-1]), 1..10)
 }
 
-/// The whole life of an account that is closed on a day; what it holds in the end.
+/// Returns the final balance of an account that is closed on a date, by the whole-lifetime calculation.
 fn lifetime_balance(terms: &DepositTerms, movements: &[(Day, i128)], closed_on: Day) -> i128 {
     lifetime_balance_with_reversals(terms, (movements, &[]), closed_on)
 }
 
-/// The same, where some payments were taken back.
+/// Returns the final balance by the whole-lifetime calculation, with some payments reversed.
 fn lifetime_balance_with_reversals(
     terms: &DepositTerms,
     (movements, reversals): (&[(Day, i128)], &[TakenBack]),
@@ -126,7 +127,7 @@ fn lifetime_balance_with_reversals(
     interest_with_taken_back(&deposit, reversals).unwrap().balance
 }
 
-/// Leads books through a life, closing at most so many days at once, and closes the account.
+/// Runs a scenario on a book, closing at most `days_at_once` days per step, and then closes the account.
 fn run_scenario(terms: &DepositTerms, movements: &[(Day, i128)], closed_on: Day, days_at_once: i64) -> i128 {
     let mut bank = Bank::new();
     assert_eq!(bank.put(terms), Status::Created);
@@ -145,7 +146,7 @@ fn run_scenario(terms: &DepositTerms, movements: &[(Day, i128)], closed_on: Day,
     bank.balance(SAVINGS)
 }
 
-/// Something that happens on a day: money comes or goes, a payment is taken back, or what came or went is told to count from a day.
+/// An action on a given day: a payment, a reversal, or a change of value date.
 #[derive(Clone, Copy, Debug)]
 enum Action {
     Pay(i128),
@@ -153,7 +154,7 @@ enum Action {
     Value { payment: usize, on: Day },
 }
 
-/// What came and went by value date, and which of it took back what.
+/// The movements by value date, and the pairs of payment and reversal among them.
 #[derive(Clone, Default)]
 struct MovementLog {
     movements: Vec<(Day, i128)>,
@@ -180,7 +181,7 @@ impl MovementLog {
     }
 }
 
-/// What all postings of the days before one come to, by the calculation of a whole life.
+/// Returns the total interest for the days before a date, by the whole-lifetime calculation.
 fn posted_before(terms: &DepositTerms, log: &MovementLog, through: Day) -> i128 {
     let earlier = log.movements.iter().filter(|(on, _)| *on < through);
     let movements = earlier.map(|(on, amount)| Movement { on: *on, amount: *amount, booked_on: None });
@@ -190,8 +191,8 @@ fn posted_before(terms: &DepositTerms, log: &MovementLog, through: Day) -> i128 
     interest_with_taken_back(&deposit, &log.reversals()).unwrap().total_interest
 }
 
-/// Leads books through such a life, each correction stated as `fen deposit value` does or left to the books, and closes the account. What
-/// it holds then, and what it should.
+/// Runs a scenario with value date changes and then closes the account. Each correction is either specified,
+/// as `fen deposit value` does, or left to the book. Returns the actual and expected balances.
 fn run_value_date_scenario(terms: &DepositTerms, actions: &[(Day, Action)], closed_on: Day, is_specified: bool) -> (i128, i128) {
     let mut bank = Bank::new();
     assert_eq!(bank.put(terms), Status::Created);
@@ -199,7 +200,7 @@ fn run_value_date_scenario(terms: &DepositTerms, actions: &[(Day, Action)], clos
     let mut log = MovementLog::default();
     for (today, action) in actions {
         bank.advance_to(*today);
-        // The first one stays, so that the account is never overdrawn.
+        // Never select the first payment, so that the account is never overdrawn.
         let pick = |payment: usize| 1 + payment % (log.ids.len() - 1);
         match action {
             Action::Pay(amount) => {
@@ -209,7 +210,7 @@ fn run_value_date_scenario(terms: &DepositTerms, actions: &[(Day, Action)], clos
             Action::Reverse(payment) => {
                 let paid = pick(*payment);
                 let (value_date, amount) = log.movements[paid];
-                // What is good later, and then is not, is two payments.
+                // A future-dated payment and its reversal count as two separate payments.
                 if log.is_in_reversal_pair(paid) || value_date > *today {
                     continue;
                 }
@@ -274,8 +275,8 @@ proptest! {
         prop_assert_eq!(run_scenario(&terms, &movements, closed_on, 400), expected, "many days at once");
     }
 
-    /// Savings whose interest earns nothing itself, of which some payments are told to count from other days, however late: they come to what
-    /// they would have, had each payment been booked on its value day. From the day on which one is taken back, it never was.
+    /// For savings without compounding, changing value dates, however late, gives the same result as booking
+    /// each payment on its value date. From the day of its reversal, a payment is treated as never made.
     #[test]
     fn revalued_payments_match_lifetime_calculation(
         count in prop::sample::select(vec![DayCount::Actual365, DayCount::Thirty360]),
@@ -295,7 +296,7 @@ proptest! {
         let after = |days| opened_on().plus_days(days).unwrap();
         let mut actions = vec![(opened_on(), Action::Pay(2_000_000))];
         actions.extend(by_day(1, &moves).into_iter().map(|(on, amount)| (on, Action::Pay(amount))));
-        // Some of them are good on a later day only.
+        // Some value dates are in the future.
         actions.extend(values.iter().map(|(payment, on, requested_after)| {
             (after(*requested_after), Action::Value { payment: *payment, on: after(*on.min(&(requested_after + 20))) })
         }));
@@ -306,7 +307,7 @@ proptest! {
         prop_assert_eq!(actual, expected, "{:?}", actions);
     }
 
-    /// Certificates of which parts are taken out, and that are broken in the end or kept.
+    /// Certificates with partial withdrawals, either closed early or held to maturity.
     #[test]
     fn certificates_match_lifetime_calculation(
         annual_rate in rate(),

@@ -1,5 +1,6 @@
-//! Random products and lives: after every command each loan is what the naive model reckons from its events, loans and
-//! control accounts agree, and a checkpoint holds all there is.
+//! Random products and scenarios. After every command, each loan must match what the naive model calculates
+//! from its events, loans must reconcile with control accounts, and a checkpoint must capture the complete
+//! state.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
 
@@ -21,12 +22,12 @@ use model::{ModelTerms, ModelEvent, Shape, ModelEventKind};
 use proptest::prelude::*;
 use world::{ANNA, CNY, MICROLOAN, World};
 
-/// How many cases a run has: a few, or as many as `PROPTEST_CASES` says.
+/// Returns the number of cases to run: `PROPTEST_CASES`, or a small default.
 fn cases() -> u32 {
     std::env::var("PROPTEST_CASES").ok().and_then(|text| text.parse().ok()).unwrap_or(48)
 }
 
-/// A step of a life.
+/// One step of a scenario.
 #[derive(Clone, Debug)]
 enum Step {
     Days(u16),
@@ -114,12 +115,12 @@ fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
     }
 }
 
-/// A world, its loan, and what has happened to it.
+/// A test world with its loan and the loan's event history.
 struct Scenario {
     world: World,
     model_terms: ModelTerms,
     events: Vec<ModelEvent>,
-    /// Ids of the events that were granted, in order.
+    /// Ids of the accepted events, in order.
     ids: Vec<u128>,
     today: Day,
 }
@@ -190,7 +191,8 @@ impl Scenario {
         }
     }
 
-    /// Whether the loan is what the model reckons; where the model gives up, there is nothing to compare.
+    /// Asserts that the loan matches the model. Skips the comparison if the model does not support the
+    /// scenario.
     fn compare(&self) {
         let Some((rows, overpaid)) = self.model_terms.simulate(&self.events, self.today) else { return };
         let earned = self.model_terms.unbilled(&rows, self.today);

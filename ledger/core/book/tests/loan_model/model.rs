@@ -1,11 +1,12 @@
-//! The naive model of a loan: every day from the first to the last is walked, with fractions for everything.
+//! A naive reference model of a loan. It iterates over every day and uses exact fractions throughout.
 //!
-//! It shares with the book what crosses the border (days, amounts, statuses, the names of components) and none of its
-//! reckoning: due days, day counts, the level instalment, lateness and allocation are written down here once more, as
-//! plainly as they can be.
+//! It shares only interface types with the book (days, amounts, statuses, component names) and none of its
+//! calculations. Due dates, day counts, the level instalment, late interest and allocation are reimplemented
+//! here as simply as possible.
 //!
-//! **Absent on purpose**, so that it stays plain: interest on the balance, prepayment outside the schedule, draws after
-//! the first, rescheduling. Where a charge meets an overpaid balance, or a waiver a part-paid row, it gives up.
+//! **Deliberately not implemented**, to keep it simple: interest on the balance, unscheduled prepayment,
+//! draws after the first, and rescheduling. It returns no result for a charge on an overpaid loan or a waiver
+//! on a partly paid row.
 
 use fen_book::loan::money::{Component, Money, Parts};
 use fen_terms::Day;
@@ -21,21 +22,21 @@ pub(crate) enum Shape {
     Bullet,
 }
 
-/// What was agreed.
+/// The loan's terms.
 #[derive(Clone, Debug)]
 pub(crate) struct ModelTerms {
     pub(crate) principal: i128,
     pub(crate) drawn_on: Day,
     pub(crate) periods: u16,
     pub(crate) shape: Shape,
-    /// The rate a day, in millionths of what is owed: 500 is 0.05 %.
+    /// The daily rate in millionths of the balance: 500 is 0.05 %.
     pub(crate) daily_millionths: u32,
     pub(crate) half_even: bool,
-    /// Interest for lateness in tenths of the rate.
+    /// The late interest rate in tenths of the normal rate.
     pub(crate) late_tenths: u32,
     pub(crate) vertical: bool,
     pub(crate) last_first: bool,
-    /// The twelve entries of the allocation, as (age, component): age 0 past due, 1 due, 2 in advance.
+    /// The twelve allocation entries as (age, component). Age 0 is past due, 1 is due and 2 is in advance.
     pub(crate) order: Vec<(u8, Component)>,
 }
 
@@ -107,7 +108,7 @@ impl ModelTerms {
         if rounds_up { floor + 1 } else { floor }
     }
 
-    /// The day so many months after the draw, no later than its month's end.
+    /// Returns the date `months` months after the draw, clamped to the end of the month.
     fn due_on(&self, months: u16) -> Day {
         let (year, month, day) = self.drawn_on.ymd();
         let count = u32::from(months) + month - 1;
@@ -115,7 +116,7 @@ impl ModelTerms {
         (1..=day).rev().find_map(|day| Day::from_ymd(year, month, day)).unwrap()
     }
 
-    /// The schedule.
+    /// Builds the schedule.
     fn rows(&self) -> Vec<ModelRow> {
         let dues: Vec<Day> = (1..=self.periods).map(|month| self.due_on(month)).collect();
         let starts = std::iter::once(self.drawn_on).chain(dues.iter().copied());
@@ -144,7 +145,8 @@ impl ModelTerms {
         rows
     }
 
-    /// What each instalment must be for the present value of all to be the loan.
+    /// Returns the level instalment: the amount at which the present value of all instalments equals the
+    /// principal.
     fn level(&self, days: &[i128]) -> i128 {
         let mut discount = integer(1);
         let mut sum = BigRational::zero();
@@ -155,7 +157,8 @@ impl ModelTerms {
         self.round(&(integer(self.principal) / sum))
     }
 
-    /// The rows as of a day, and what is overpaid; `None` where the model gives up.
+    /// Returns the rows and the overpaid amount as of a date, or `None` if the model does not support the
+    /// scenario.
     pub(crate) fn simulate(&self, events: &[ModelEvent], as_of: Day) -> Option<(Vec<ModelRow>, i128)> {
         let mut rows = self.rows();
         let mut overpaid = 0;
@@ -181,8 +184,9 @@ impl ModelTerms {
         }
     }
 
-    /// What was earned before a day began and is not billed, less interest that was paid ahead, to the fen: of each
-    /// day since the period began what the principal then owed bears, or a bullet's share of its interest.
+    /// Returns the interest accrued but not billed at the start of a day, less interest paid in advance,
+    /// rounded to the fen. That is the daily interest on the outstanding principal since the start of the
+    /// period or, for a bullet loan, the pro rata share of its interest.
     pub(crate) fn unbilled(&self, rows: &[ModelRow], today: Day) -> i128 {
         const ALL: [Component; 4] =
             [Component::Principal, Component::Interest, Component::Fee, Component::Penalty];
@@ -206,12 +210,12 @@ impl ModelTerms {
         };
         let ahead: i128 = later.iter().map(|row| (row.paid.interest + row.waived.interest).get()).sum();
         let exact = earned - integer(ahead);
-        // Half to even, below nothing as above.
+        // Round half to even, symmetrically for negative values.
         let (size, sign) = if exact < BigRational::zero() { (-exact, -1) } else { (exact, 1) };
         sign * Self { half_even: true, ..self.clone() }.round(&size)
     }
 
-    /// One day's interest for lateness, on the principal that was unpaid when the day began.
+    /// Accrues one day of late interest on the principal that was unpaid at the start of the day.
     fn accrue_late_interest(&self, rows: &mut [ModelRow], day: Day) {
         for row in rows.iter_mut().filter(|row| row.due_on < day) {
             let overdue = row.outstanding(Component::Principal);
@@ -225,7 +229,7 @@ impl ModelTerms {
         }
     }
 
-    /// Spreads money, and gives back what is left.
+    /// Allocates a payment and returns the unallocated remainder.
     fn pay(&self, rows: &mut [ModelRow], amount: i128, on: Day) -> i128 {
         let mut rest = amount;
         let age = |row: &ModelRow| match row.due_on.cmp(&on) {
@@ -276,7 +280,8 @@ impl ModelTerms {
     }
 }
 
-/// A charge whose due day was past when it was made counts from its due day.
+/// Returns an event's effective date. A charge that was already overdue when it was made takes effect on its
+/// due date.
 fn effective_date(event: &ModelEvent) -> Day {
     match event.kind {
         ModelEventKind::Charge { due_on, .. } => event.on.min(due_on),
@@ -284,7 +289,8 @@ fn effective_date(event: &ModelEvent) -> Day {
     }
 }
 
-/// Bills a charge with the first instalment due on or after its day; after the last in a row of its own.
+/// Adds a charge to the first instalment due on or after its date, or to a separate row if it falls after the
+/// last instalment.
 fn charge(rows: &mut Vec<ModelRow>, charge: (u128, Component, i128), due_on: Day) {
     let index = rows.iter().position(|row| row.due_on >= due_on).or_else(|| {
         let last = rows.iter().rposition(|row| row.is_extra)?;

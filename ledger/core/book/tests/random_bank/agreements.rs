@@ -1,4 +1,5 @@
-//! Random deposit products, and all that is agreed on accounts: deposits, rules, holds, sweeps, customers, claims, decisions, periods.
+//! Generates random deposit products and agreement operations: deposits, rules, holds, sweeps, customers,
+//! claims, decisions and periods.
 
 use super::{Bank, PRODUCTS};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder, Correction};
@@ -22,7 +23,8 @@ use fen_terms::{DayCount, Money, Percent, RoundingMode};
 const CLAIMS: [u128; 3] = [501, 502, 503];
 
 impl Bank {
-    /// Deposits and what came with them are in no log of the first rules.
+    /// Returns whether the behaviour version supports agreements. Logs of the first versions contain no
+    /// deposits or related operations.
     fn supports_agreements(&self) -> bool {
         self.book.behaviour() >= Behaviour::THIRD
     }
@@ -261,7 +263,7 @@ impl Bank {
         AgreementCommand::Orders(operations)
     }
 
-    /// A loan on the decision that comes with it; now and then on another.
+    /// Generates a loan with its credit decision, which occasionally does not match it.
     fn lend(&mut self) -> AgreementCommand {
         let mut decision = self.decision();
         decision.outcome = DecisionOutcome::Approve;

@@ -1,4 +1,4 @@
-//! Random loan products and orders: each act with any day, on any loan.
+//! Generates random loan products and commands: every action, on any date and any loan.
 
 use super::{Bank, PRODUCTS};
 use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
@@ -171,7 +171,7 @@ impl Bank {
         }
     }
 
-    /// A day on which an instalment of some loan is due, as only those can be moved.
+    /// Returns the due date of an instalment of some loan, since only those dates can be shifted.
     fn due_date(&mut self) -> BusinessDate {
         let loan = self.rng.choose(&LOANS);
         let view = self.book.loans().view(loan, self.book.accounts());
@@ -233,7 +233,7 @@ impl Bank {
         self.events.extend(accepted.map(|(id, _)| *id));
     }
 
-    /// An amount of one loan that limits may meet.
+    /// Returns an optional amount the size of one loan, so that limits may be reached.
     pub(super) fn optional_amount(&mut self) -> Option<Amount> {
         self.maybe(3, Self::amount)
     }

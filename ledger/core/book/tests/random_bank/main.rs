@@ -1,10 +1,12 @@
-//! Any well-formed command, in any order, with any day, id and amount: the book answers each, and never fails an assertion. What a
-//! client can send must be a status, as a failed assertion behind the log stops a bank.
+//! Sends arbitrary well-formed commands, in any order and with any date, id and amount. The book must reply
+//! to each without failing an assertion. Anything a client can send must result in a status, because an
+//! assertion that fails after a command is logged halts the bank.
 //!
-//! The figures are for others to judge (`against_model`, `loan_model`, `deposits`). Here everything meets everything: acts that are
-//! dated before others, ids that were taken by another kind of command, accounts that are closed, blocked, dormant or overdrawn.
+//! Other tests check the amounts (`against_model`, `loan_model`, `deposits`). This one combines all features:
+//! backdated operations, ids already used by another kind of command, and accounts that are closed, blocked,
+//! dormant or overdrawn.
 //!
-//! `SEED=7` runs one story alone; `STORIES=10000` runs more of them.
+//! `SEED=7` runs a single scenario; `STORIES=10000` sets the number of scenarios.
 
 #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
 
@@ -20,23 +22,23 @@ use fen_book::{
 use fen_terms::Day;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// How many stories a run has, unless `STORIES` says otherwise.
+/// Number of scenarios per run, unless the `DEFAULT_SCENARIOS` environment variable overrides it.
 const DEFAULT_SCENARIOS: u64 = 60;
 const COMMANDS_PER_SCENARIO: usize = 120;
 
-/// Customers, with one account in another currency, and one of the bank's.
+/// The customers' accounts, one of them in another currency, and one account of the bank.
 const ACCOUNTS: [u128; 7] = [1, 2, 7 << 64 | 1, 7 << 64 | 2, 8 << 64 | 1, 9 << 64 | 1, 9 << 64 | 2];
 const PRODUCTS: [u128; 3] = [101, 102, 103];
 
-/// A bank in the making.
+/// A bank driven by random commands.
 struct Bank {
     book: Book,
     rng: Rng,
-    /// Ids that were sent, for whatever: others name them, or take them again.
+    /// All ids sent so far, which later commands refer to or reuse.
     ids: Vec<u128>,
-    /// Those of loan events that were taken.
+    /// The ids of accepted loan events.
     events: Vec<u128>,
-    /// Whether each command is told as it is sent.
+    /// Whether each command is printed as it is sent.
     is_verbose: bool,
 }
 
@@ -56,7 +58,7 @@ impl Bank {
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
         let (kind, body) = command.encode();
-        // As the log would: what does not decode never gets there.
+        // Mirror the log, which never accepts a command that does not decode.
         assert!(Command::decode(kind, body).is_ok(), "a generated command is well-formed: {command:?}");
         let elapsed_ns = if self.rng.once_in(5) { self.rng.below(5_000_000_000) } else { 0 };
         let timestamp = self.book.clock().get() + u64::try_from(command.stamp_count()).unwrap() + elapsed_ns;
@@ -84,7 +86,7 @@ impl Bank {
         self.apply(&Command::CreateAccounts(&accounts));
     }
 
-    /// Everybody has something to pay with.
+    /// Funds the accounts, so that they can make payments.
     fn fund_accounts(&mut self) {
         let funding_transfer = |(id, account): (u128, u128)| Transfer {
             id: TransferId::new(id),
@@ -99,7 +101,7 @@ impl Bank {
         self.apply(&Command::CreateTransfers(&transfers));
     }
 
-    /// The bank has a day, and something to lend by.
+    /// Sets the business date and registers the initial products.
     fn initialize(&mut self) {
         let through = BusinessDate::new(Day::parse("2025-12-31").unwrap().number());
         self.apply(&Command::Loans(&LoanCommand::DayEnd { through, loans_max: 0 }.encode()));
@@ -120,7 +122,7 @@ impl Bank {
         if self.rng.once_in(50) { 999 } else { self.rng.choose(&PRODUCTS) }
     }
 
-    /// Mostly a new id; now and then one that something else has.
+    /// Returns a new id most of the time, and occasionally one that is already in use.
     fn id(&mut self) -> u128 {
         if self.rng.once_in(12) {
             return self.known_id();
@@ -135,7 +137,7 @@ impl Bank {
         self.rng.choose(&self.ids[recent..])
     }
 
-    /// An event of a loan, as what waives and reverses names one.
+    /// Returns a loan event id for a waiver or reversal to refer to.
     fn event(&mut self) -> u128 {
         if self.rng.once_in(12) { self.known_id() } else { self.rng.choose(&self.events) }
     }
@@ -146,7 +148,7 @@ impl Bank {
         Amount::new(self.rng.choose(&[random, random, random, random, random, random, 1, 7, 100, 5_000, 100_000, 0, large]))
     }
 
-    /// The bank's day, or one before it; seldom another.
+    /// Returns the business date or an earlier one, and rarely a later one.
     fn day(&mut self) -> Day {
         let first = Day::parse("2026-01-01").unwrap();
         let today =
@@ -161,7 +163,7 @@ impl Bank {
         if self.rng.once_in(3) { BusinessDate::default() } else { BusinessDate::new(self.day().number()) }
     }
 
-    /// One random command.
+    /// Sends one random command.
     fn step(&mut self) {
         match self.rng.below(20) {
             0 => self.put_product(),
@@ -182,7 +184,7 @@ impl Bank {
         let command = LoanCommand::DayEnd { through: BusinessDate::new(through.number()), loans_max };
         self.trace(&command);
         let body = command.encode();
-        // What is left over is closed by the next one, with other commands between its chunks.
+        // An unfinished day-end is completed by the next one, so other commands run between its chunks.
         let chunks = self.rng.choose(&[1, 3, 200]);
         let is_done = |reply| matches!(reply, Reply::Loans(LoanReply::DayEnd(reply)) if reply.is_done);
         let _is_complete = (0..chunks).any(|_| is_done(self.apply(&Command::Loans(&body))));

@@ -1,4 +1,5 @@
-//! A book with one product and two borrowers, that audits itself and goes through a checkpoint after every command.
+//! A test fixture: a book with one product and two borrowers, which is audited and round-tripped through a
+//! checkpoint after every command.
 
 #![allow(dead_code, reason = "each test file uses its part")]
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
@@ -100,7 +101,7 @@ impl World {
         reply
     }
 
-    /// Agrees on something with Anna.
+    /// Applies an agreement action to Anna's account.
     pub(crate) fn apply_agreement(&mut self, apply_action: AgreementAction) {
         let submit = AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act: apply_action };
         let body = AgreementCommand::Orders(vec![submit]).encode();
@@ -150,7 +151,7 @@ impl World {
         }
     }
 
-    /// Gives Anna money that the loan did not bring, from the bank's cash.
+    /// Credits Anna with money from the bank's cash account, independently of the loan.
     pub(crate) fn fund_anna(&mut self, amount: u128) {
         self.next_id += 1;
         let transfer = Transfer {
@@ -167,7 +168,7 @@ impl World {
         self.book.apply(&Command::CreateTransfers(&command), Timestamp::new(self.clock), &Prefetch::nothing());
     }
 
-    /// The loan as a look-up shows it.
+    /// Returns the loan as a lookup reports it.
     pub(crate) fn view(&self) -> LoanView {
         self.book.loans().view(1, self.book.accounts()).unwrap()
     }

@@ -1,4 +1,4 @@
-//! The first lines: what the trees ask for, and what their sum means.
+//! The header of a model file: the features that the trees use, and the meaning of their sum.
 
 use super::lines::{NamedFields, NumberedLines};
 use crate::error::FileError;
@@ -7,13 +7,13 @@ use crate::schema::{FEATURES_MAX, Feature, FeatureKind};
 use crate::value::{FeatureValue, Points, double};
 use std::collections::HashSet;
 
-/// What stands above the trees.
+/// The fields that precede the trees.
 pub(super) struct LightGbmHeader<'t> {
     fields: NamedFields<'t>,
     pub(super) version: String,
     pub(super) output: Output,
     pub(super) is_mean: bool,
-    /// How many trees there must be, where the file says so.
+    /// The expected number of trees, if the file declares it.
     pub(super) trees: Option<usize>,
 }
 
@@ -49,7 +49,7 @@ impl<'t> LightGbmHeader<'t> {
         Ok(Self { version: version.to_owned(), output, is_mean, trees, fields })
     }
 
-    /// The features in their order, with what was seen of each in training.
+    /// Returns the features in order, each with the range seen in training.
     pub(super) fn features(&self) -> Result<Vec<Feature>, FileError> {
         let names = self.fields.required("feature_names")?;
         let infos = self.fields.required("feature_infos")?;
@@ -85,7 +85,7 @@ impl<'t> LightGbmHeader<'t> {
     }
 }
 
-/// The range of a numerical feature, as in `[0.5:17]`.
+/// Parses the range of a numerical feature, such as `[0.5:17]`.
 fn range(info: &str) -> Option<(FeatureValue, FeatureValue)> {
     let (low, high) = info.strip_prefix('[')?.strip_suffix(']')?.split_once(':')?;
     Some((FeatureValue::parse(low).ok()?, FeatureValue::parse(high).ok()?))
@@ -106,7 +106,7 @@ fn output(fields: &NamedFields) -> Result<Output, FileError> {
         }
         "cross_entropy" | "xentropy" => Ok(Output::Probability(Points::ONE)),
         "" | "custom" | "none" => Ok(Output::Sum),
-        // With "sqrt" behind it, the sum is squared.
+        // With a trailing "sqrt", the sum would be squared.
         "regression" | "regression_l1" if tokens.next().is_none() => Ok(Output::Sum),
         _ => reject(format!(
             "'{}' is not read; binary, cross_entropy and regression are, or an objective of one's own",

@@ -1,18 +1,18 @@
-//! The lines of a file, with their numbers.
+//! A line reader that tracks line numbers.
 
 use crate::error::FileError;
 use std::collections::HashMap;
 use std::str::Lines as Texts;
 
-/// A line without its end.
+/// A line without its line ending.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct NumberedLine<'t> {
-    /// From 1.
+    /// The 1-based line number.
     pub(super) number: usize,
     pub(super) text: &'t str,
 }
 
-/// Lines, one after another.
+/// A peekable sequence of lines.
 pub(super) struct NumberedLines<'t> {
     texts: Texts<'t>,
     number: usize,
@@ -31,12 +31,12 @@ impl<'t> NumberedLines<'t> {
         self.next = self.texts.next().map(|text| NumberedLine { number: self.number, text: text.trim_end() });
     }
 
-    /// The next line, which stays the next.
+    /// Returns the next line without consuming it.
     pub(super) fn peek(&self) -> Option<NumberedLine<'t>> {
         self.next
     }
 
-    /// The next line.
+    /// Consumes and returns the next line.
     pub(super) fn next(&mut self) -> Option<NumberedLine<'t>> {
         let line = self.next;
         self.advance();
@@ -49,7 +49,7 @@ impl<'t> NumberedLines<'t> {
         }
     }
 
-    /// Fields of the form `name=value`, up to an empty line or the next tree.
+    /// Reads `name=value` fields up to an empty line or the next tree.
     pub(super) fn fields(&mut self) -> NamedFields<'t> {
         let first = self.number;
         let mut fields = HashMap::new();
@@ -64,7 +64,7 @@ impl<'t> NumberedLines<'t> {
     }
 }
 
-/// Named fields of the header or of a tree.
+/// The named fields of the header or of a tree.
 pub(super) struct NamedFields<'t> {
     first: usize,
     fields: HashMap<&'t str, NumberedLine<'t>>,
@@ -75,7 +75,7 @@ impl<'t> NamedFields<'t> {
         self.fields.get(name).copied()
     }
 
-    /// A field that must be there.
+    /// Returns a required field.
     pub(super) fn required(&self, name: &str) -> Result<NumberedLine<'t>, FileError> {
         self.get(name).ok_or_else(|| {
             FileError::at(
@@ -86,13 +86,13 @@ impl<'t> NamedFields<'t> {
         })
     }
 
-    /// A whole number.
+    /// Parses a required integer field.
     pub(super) fn integer(&self, name: &str) -> Result<usize, FileError> {
         let line = self.required(name)?;
         line.text.parse().map_err(|_| invalid_number(line, name, line.text))
     }
 
-    /// So many numbers, each read by `read`; a list of another length is one that was cut off.
+    /// Parses a list of `count` numbers with `read`. A different length indicates truncation.
     pub(super) fn list<T>(
         &self,
         name: &str,

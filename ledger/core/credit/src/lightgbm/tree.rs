@@ -1,4 +1,4 @@
-//! One tree: its lists of splits and leaves become nodes with steps.
+//! Parses one tree, converting its lists of splits and leaves to nodes with score deltas.
 
 use super::lines::{NamedFields, NumberedLines};
 use crate::error::FileError;
@@ -8,28 +8,28 @@ use crate::value::{FeatureValue, Points, double};
 const IS_CATEGORICAL: u8 = 1;
 const DEFAULT_LEFT: u8 = 2;
 
-/// What a tree does with a value that is missing: bits 2 and 3 of its decision type.
+/// How a tree handles a missing value: bits 2 and 3 of its decision type.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum MissingRule {
-    /// It is taken for zero.
+    /// A missing value is treated as zero.
     AsZero,
-    /// It goes the default way, and so does zero.
+    /// Both a missing value and zero take the default direction.
     DefaultWithZero,
-    /// It goes the default way.
+    /// Only a missing value takes the default direction.
     DefaultOnly,
 }
 
-/// The splits of a tree, as the file lists them.
+/// The splits of a tree, as listed in the file.
 struct Splits {
     features: Vec<u16>,
     thresholds: Vec<f64>,
     decisions: Vec<u8>,
-    /// For "yes" and "no": a split's place, or a leaf's as `-1 - place`.
+    /// The left and right children: a split's index, or a leaf's index encoded as `-1 - index`.
     children: [Vec<i32>; 2],
     categories: Vec<Vec<u32>>,
 }
 
-/// Reads a tree, and notes for each feature whether it is asked as a category.
+/// Reads a tree and records for each feature whether it is used as a category.
 pub(super) fn read(
     lines: &mut NumberedLines,
     forest: &mut Forest,
@@ -86,7 +86,7 @@ pub(super) fn read(
     Ok(())
 }
 
-/// Where a child of a split stands.
+/// A reference to a split's child.
 #[derive(Clone, Copy)]
 enum SplitChild {
     Split(usize),
@@ -115,8 +115,8 @@ impl Splits {
         })
     }
 
-    /// Where every child stands. Each split but the first and each leaf is the child of one split before it, so that what is read
-    /// is a tree.
+    /// Resolves the children of every split. Verifies that the result is a tree: every leaf, and every split
+    /// except the first, is the child of exactly one earlier split.
     fn resolve_children(&self, line: usize) -> Result<[Vec<SplitChild>; 2], FileError> {
         let splits = self.features.len();
         let (mut split_taken, mut leaf_taken) = (vec![false; splits], vec![false; splits + 1]);
@@ -146,7 +146,8 @@ impl Splits {
         Ok(resolve_children)
     }
 
-    /// What an average case of the training gets at each split: the mean of the leaves below it, by the cases in each.
+    /// Returns the expected value at each split: the mean of the leaves below it, weighted by their training
+    /// cases.
     fn means(&self, values: &[Points], weights: &[u32]) -> Vec<Points> {
         let is_weighted = weights.iter().any(|weight| *weight > 0);
         let weight = |leaf: usize| if is_weighted { i128::from(weights[leaf]) } else { 1 };
@@ -195,7 +196,7 @@ impl Splits {
     }
 }
 
-/// A threshold; where only missing values are told from all others, it is infinite.
+/// Parses a threshold. It is infinite if the split only separates missing values from all others.
 fn threshold(text: &str) -> Option<f64> {
     match text {
         "inf" => Some(f64::INFINITY),
@@ -204,7 +205,7 @@ fn threshold(text: &str) -> Option<f64> {
     }
 }
 
-/// The sets of categories, each as words of 32 bits.
+/// Parses the category sets, each as a bit set of 32-bit words.
 fn categories(fields: &NamedFields) -> Result<Vec<Vec<u32>>, FileError> {
     let count = fields.integer("num_cat")?;
     if count == 0 {

@@ -1,20 +1,20 @@
-//! Rows of a CSV with the scores that they must get.
+//! Test helpers for CSV rows with their expected scores.
 
 #![allow(dead_code, reason = "each test file uses its part")]
 
 use fen_credit::{FeatureReader, FeatureInput, Model, Schema, Scorer, Scratch};
 use std::path::PathBuf;
 
-/// The features of the models with named categories.
+/// The features of the models that have named categories.
 pub(crate) const NAMED: [&str; 7] =
     ["income", "months_employed", "debt", "region", "age", "branch", "is_known"];
 
-/// A folder of this crate.
+/// Returns the path of a directory in this crate.
 pub(crate) fn crate_dir(name: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(name)
 }
 
-/// The cells of a line, some of them in quotes.
+/// Splits a CSV line into cells, some of which may be quoted.
 pub(crate) fn cells(line: &str) -> Vec<String> {
     let (mut cells, mut is_quoted) = (vec![String::new()], false);
     for character in line.chars() {
@@ -27,7 +27,7 @@ pub(crate) fn cells(line: &str) -> Vec<String> {
     cells
 }
 
-/// Each row's score as it is, and as the last column says it should be.
+/// Returns each row's actual score and the expected score from its last column.
 pub(crate) fn score_rows(model: &Model, table: &str) -> Vec<(f64, f64)> {
     let schema = Schema::of([model.features()]).unwrap();
     let scorer = Scorer::new(model.clone(), &schema).unwrap();

@@ -1,4 +1,4 @@
-//! Deposits in few words, for tests.
+//! Test helpers for building deposits concisely.
 
 #![allow(dead_code, unreachable_pub, reason = "each test file uses its own part")]
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
@@ -15,7 +15,7 @@ pub fn rate(text: &str) -> AnnualRate {
     AnnualRate::parse(text).unwrap()
 }
 
-/// Actual days over 365, posted at the end, half up to the cent.
+/// Returns terms with actual/365, posted at the end and rounded half up to the cent.
 pub fn simple(annual_rate: &str) -> DepositTerms {
     DepositTerms::simple(rate(annual_rate))
 }
@@ -54,12 +54,12 @@ pub fn deposit(movements: &[(&str, &str)], opened_on: &str, through: &str, terms
     }
 }
 
-/// What a deposit earned that was opened with its first movement.
+/// Calculates the interest of a deposit that opens with its first movement.
 pub fn calculate(movements: &[(&str, &str)], through: &str, terms: &DepositTerms) -> Interest {
     interest(&deposit(movements, movements[0].0, through, terms)).unwrap()
 }
 
-/// The same, closed on its last day.
+/// Calculates the interest of a deposit that opens with its first movement and closes on its last day.
 pub fn calculate_closed(movements: &[(&str, &str)], closed_on: &str, terms: &DepositTerms) -> Interest {
     let deposit = deposit(movements, movements[0].0, closed_on, terms);
     interest(&Deposit { closed_on: Some(day(closed_on)), ..deposit }).unwrap()
@@ -73,7 +73,7 @@ pub fn formatted_yield(earned: &Interest) -> String {
     earned.annual_yield.unwrap().to_string()
 }
 
-/// Each posting as `day what amount`.
+/// Formats each posting as `day kind amount`.
 pub fn lines(earned: &Interest) -> Vec<String> {
     earned.postings.iter().map(|line| format!("{} {} {}", line.on, line.what, money(line.amount))).collect()
 }

@@ -1,4 +1,5 @@
-//! A model of deposit interest: one day after the other, with fractions, by the words of the manual.
+//! A reference model of deposit interest. It follows the manual literally, one day at a time, in exact
+//! fractions.
 
 #[allow(clippy::wildcard_imports, reason = "terms name most of the crate")]
 use fen_deposits::*;
@@ -21,7 +22,7 @@ fn zero() -> Fraction {
     integer(0)
 }
 
-/// A period of a year's months ends on this day.
+/// Returns whether a period of `months` months within the posting year ends on this day.
 fn ends_month_period(day: Day, months: u32, terms: &DepositTerms) -> bool {
     let (year, month, day_of_month) = day.ymd();
     let last = terms.posting.last_day.map_or(31, u32::from).min(days_in_month(year, month));
@@ -31,7 +32,7 @@ fn ends_month_period(day: Day, months: u32, terms: &DepositTerms) -> bool {
 fn ends_period(day: Day, terms: &DepositTerms) -> bool {
     match terms.posting.every {
         PostingEvery::Day => true,
-        // The first day of 1970 was a Thursday.
+        // 1 January 1970 was a Thursday.
         PostingEvery::Week => (day.number() + 4) % 7 == 0,
         every @ (PostingEvery::Month
         | PostingEvery::Quarter
@@ -51,7 +52,7 @@ fn months_of(every: PostingEvery) -> Option<u32> {
     }
 }
 
-/// The rate's share that a day bears.
+/// Returns the fraction of the annual rate that a day accrues.
 fn share(count: Counting, day: Day) -> Fraction {
     let day_ordinal = |day: Day| {
         let (year, month, day_of_month) = day.ymd();
@@ -78,7 +79,7 @@ fn rate(annual_rate: AnnualRate) -> Fraction {
     Fraction::new(mantissa * sign, BigInt::from(10).pow(u32::try_from(fraction_part.len()).unwrap() + 2))
 }
 
-/// The exact figure in whole units.
+/// Rounds an exact amount to a multiple of `unit`.
 fn rounded(exact: &Fraction, mode: RoundingMode, unit: &Fraction) -> Fraction {
     let parts = exact / unit;
     let magnitude = if parts < zero() { -parts.clone() } else { parts.clone() };
@@ -99,17 +100,17 @@ fn rounded(exact: &Fraction, mode: RoundingMode, unit: &Fraction) -> Fraction {
 
 struct Model<'d> {
     deposit: &'d Deposit,
-    /// Posted interest that earns interest.
+    /// Posted interest that compounds.
     earning: Fraction,
-    /// All that was posted.
+    /// The total posted.
     posted: Fraction,
-    /// Posted interest that is still there and does not earn, by the day that it was booked on.
+    /// Posted, non-compounding interest that is still in the account, by booking date.
     non_compounding: Vec<(Day, Fraction)>,
-    /// What was withdrawn of it, where it does not earn.
+    /// Withdrawals of non-compounding interest.
     withdrawn_interest: Vec<(Day, Fraction)>,
 }
 
-/// Every posting that is not nothing.
+/// Returns all non-zero postings.
 pub(crate) fn postings(deposit: &Deposit) -> Vec<(Day, PostingKind, i128)> {
     let terms = &deposit.terms;
     let (non_compounding, withdrawn_interest) = (Vec::new(), Vec::new());
@@ -137,7 +138,7 @@ pub(crate) fn postings(deposit: &Deposit) -> Vec<(Day, PostingKind, i128)> {
                 }
             }
             model.non_compounding.push((on, net.clone()));
-            // What moves on the day on which interest is booked comes before it.
+            // Movements on the booking date of the interest are applied before it.
             let last = if on == next && next < deposit.through { next } else { day };
             model.apply_withdrawal(last);
             model.cap_non_compounding(last, on, &net);
@@ -155,7 +156,7 @@ impl Model<'_> {
         integer(movements.map(|movement| movement.amount).sum()) + withdrawn_interest.sum::<Fraction>()
     }
 
-    /// A day that leaves less on the account takes interest first that was booked before and does not earn.
+    /// Applies a day's net withdrawal first to non-compounding interest that was booked earlier.
     fn apply_withdrawal(&mut self, day: Day) {
         let is_done = self.withdrawn_interest.last().is_some_and(|(last, _)| *last >= day);
         if is_done || self.deposit.terms.compounding != Compounding::None {
@@ -170,7 +171,8 @@ impl Model<'_> {
         self.withdrawn_interest.push((day, withdrawn_interest));
     }
 
-    /// There is no more such interest than the balance. Where an overdraft is agreed, what was charged is none: it lowers what earns.
+    /// Caps non-compounding interest at the balance. If an overdraft is agreed, charged interest is excluded
+    /// and reduces the earning balance instead.
     fn cap_non_compounding(&mut self, today: Day, booked_on: Day, newest: &Fraction) {
         let withdrawn_interest: Fraction = self.withdrawn_interest.iter().map(|(_, amount)| amount).sum();
         let balance = self.on_deposit(today) - &withdrawn_interest + &self.posted;
@@ -184,7 +186,8 @@ impl Model<'_> {
         self.non_compounding = vec![(self.deposit.opened_on, available - &newest), (booked_on, newest)];
     }
 
-    /// Whether a day belongs to a part of a month that is looked at as a whole and does not end before the deposit does.
+    /// Returns whether a day is in a month or half month that is evaluated as a unit and does not end before
+    /// the deposit does.
     fn is_unfinished(&self, day: Day) -> bool {
         let (year, month, day_of_month) = day.ymd();
         let last = match self.deposit.terms.balance {
@@ -195,7 +198,7 @@ impl Model<'_> {
         Day::from_ymd(year, month, last).unwrap() >= self.deposit.through
     }
 
-    /// Whether interest so far begins to earn interest when a day ends.
+    /// Returns whether accrued interest is compounded at the end of this day.
     fn compounds_after(&self, day: Day) -> bool {
         let terms = &self.deposit.terms;
         let months = match terms.compounding {
@@ -214,7 +217,7 @@ impl Model<'_> {
         ends_month_period(day, months.unsigned_abs(), terms)
     }
 
-    /// What of a day's deposits counts.
+    /// Returns the balance that counts for a day under the balance rule.
     fn counted_balance(&self, day: Day, period: &[Day]) -> Fraction {
         let (year, month, day_of_month) = day.ymd();
         let last = Day::from_ymd(year, month, days_in_month(year, month)).unwrap();
@@ -237,7 +240,8 @@ impl Model<'_> {
         }
     }
 
-    /// What was there on the eve of a half month, less what each of its days took; nothing where it does not end.
+    /// Returns the balance on the day before a half month, less each day's net withdrawal. Returns zero if
+    /// the half month does not end.
     fn half_month_balance(&self, day_before: Day, last: Day) -> Fraction {
         if last >= self.deposit.through {
             return zero();
@@ -248,7 +252,7 @@ impl Model<'_> {
         self.on_deposit(day_before) - withdrawals.sum::<Fraction>()
     }
 
-    /// The average of the days since the opening, what is overdrawn as nothing.
+    /// Returns the average balance of the days since opening, counting overdrawn days as zero.
     fn average(&self, period: &[Day]) -> Fraction {
         let days: Vec<&Day> = period.iter().filter(|day| **day >= self.deposit.opened_on).collect();
         let balances = days.iter().map(|day| (self.on_deposit(**day) + &self.earning).max(zero()));
@@ -332,7 +336,7 @@ impl Model<'_> {
         changed.map_or(&terms.tiers, |change| &change.tiers)
     }
 
-    /// What a balance, and unposted interest by the tier that bore it, bear in a year.
+    /// Returns the annual interest, by tier, on a balance and on each tier's unposted interest.
     fn annual_interest(
         &self,
         balance: &Fraction,
@@ -369,12 +373,12 @@ impl Model<'_> {
     }
 }
 
-/// A balance in whole units, where only these earn.
+/// Rounds a balance down to whole units, if only those earn interest.
 fn earning_balance(terms: &DepositTerms, balance: &Fraction) -> Fraction {
     terms.whole_units.map_or_else(|| balance.clone(), |unit| (balance / units(unit)).floor() * units(unit))
 }
 
-/// The unit as a fraction of a cent, found by rounding up next to nothing.
+/// Returns the rounding unit as a fraction of a cent.
 fn rounding_unit(unit: RoundingUnit) -> Fraction {
     let known = [("0.01", 1, 1), ("0.00001", 1, 1_000), ("0.05", 5, 1), ("1", 100, 1)];
     let found = known.into_iter().find(|(text, ..)| RoundingUnit::parse(text, 2) == Some(unit));

@@ -1,6 +1,7 @@
-//! A plain schedule, calculated row by row: a caller that needs only the next due day does not pay for the other nineteen.
+//! A plain schedule, calculated lazily row by row, so that a caller that needs only the next due date does
+//! not pay for the other nineteen.
 //!
-//! **Invariant.** The rows are those of [`Plain::rows`], which is this walk to its end.
+//! **Invariant.** The rows equal those of [`Plain::rows`], which runs this walk to its end.
 
 use super::{AccrualUnit, DAYS_OF_YEARS, OPERAND_MAX, Plain, row_of};
 use crate::day::{Day, DueDays, PeriodUnit};
@@ -8,25 +9,26 @@ use crate::instalment::Instalment;
 use crate::money::Money;
 use crate::terms::Amortisation;
 
-/// Rounding units up to this leave room for every sum below.
+/// The largest rounding unit for which none of the sums below can overflow.
 const UNIT_MAX: Money = Money::new(1 << 60);
 
-/// The instalments of one loan, one after the other.
+/// A cursor over the instalments of one loan.
 #[derive(Clone, Debug)]
 pub struct Walk<'a> {
     plain: &'a Plain,
-    /// The level, or the part of principal that is the same in each row.
+    /// The level instalment, or the constant principal part of each row.
     regular: Money,
     disbursed_on: Day,
     from: Day,
     owed: Money,
     due_days: DueDays,
-    /// How many rows were told.
+    /// Number of rows returned so far.
     rows_returned: u16,
 }
 
 impl Plain {
-    /// Begins the schedule of one loan; `None` where there is none or a figure does not fit, as in [`Plain::rows`].
+    /// Starts the schedule of one loan. Returns `None` if there is no schedule or a value overflows, as in
+    /// [`Plain::rows`].
     pub fn walk(&self, principal: Money, disbursed_on: Day) -> Option<Walk<'_>> {
         if principal.is_zero() || principal > Money::PRINCIPAL_MAX {
             return None;
@@ -50,8 +52,8 @@ impl Plain {
         })
     }
 
-    /// Whether a loan disbursed on a day surely has a schedule, whatever its principal. Where it is false, a walk to the
-    /// end tells.
+    /// Returns whether a loan disbursed on this day is guaranteed a schedule for any principal. If not, only
+    /// a walk to the end can decide.
     pub fn is_sure(&self, disbursed_on: Day) -> bool {
         let is_level = self.amortisation == Amortisation::EqualInstalment;
         let days = match self.period.unit {
@@ -75,7 +77,7 @@ impl Plain {
 }
 
 impl Walk<'_> {
-    /// The next row; `None` behind the last, and where a figure does not fit.
+    /// Returns the next row, or `None` after the last one or if a value overflows.
     pub fn step(&mut self) -> Option<Instalment> {
         let plain = self.plain;
         if usize::from(self.rows_returned) >= plain.row_count() {
@@ -90,7 +92,7 @@ impl Walk<'_> {
         let principal_part = if self.rows_returned == plain.periods {
             self.owed
         } else if plain.amortisation == Amortisation::EqualInstalment {
-            // Where a period bears more than the level there is more to it than is done here.
+            // A period whose interest exceeds the level instalment is not handled by this fast path.
             self.regular.checked_sub(interest)?.min(self.owed)
         } else {
             self.regular.min(self.owed)

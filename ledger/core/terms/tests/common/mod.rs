@@ -1,4 +1,4 @@
-//! Terms in few words, for tests.
+//! Concise builders of loan terms for tests.
 
 #![allow(dead_code, unreachable_pub, reason = "each test file uses its own part")]
 #![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
@@ -22,7 +22,8 @@ pub fn money(text: &str) -> Money {
     Money::parse(text, 2).unwrap()
 }
 
-/// Equal instalments of declining interest by the day over 365, each month, rounded half to even to the cent.
+/// Returns terms with equal monthly instalments, declining-balance interest accrued daily under Actual/365,
+/// and rounding half to even to the cent.
 pub fn loan(principal: &str, annual: &str, periods: u16, disbursed_on: &str) -> Terms {
     Terms {
         principal: money(principal),
@@ -59,7 +60,7 @@ pub fn fees(list: &[(&str, &str)]) -> Vec<Fee> {
     list.iter().map(|(on, amount)| Fee { on: day(on), amount: money(amount) }).collect()
 }
 
-/// One row as `due principal interest fees total outstanding`.
+/// Formats a row as `due principal interest fees total outstanding`.
 pub fn line(row: &Instalment) -> String {
     let amounts = [row.principal, row.interest, row.fees, row.total, row.outstanding];
     let amounts: Vec<String> = amounts.iter().map(|money| money.display(2).to_string()).collect();
@@ -75,19 +76,19 @@ pub fn lines(terms: &Terms) -> Vec<String> {
     schedule(terms).unwrap().instalments.iter().map(line).collect()
 }
 
-/// The interest of each row.
+/// Returns the interest of each row.
 pub fn interests(schedule: &Schedule) -> Vec<String> {
     schedule.instalments.iter().map(|row| row.interest.display(2).to_string()).collect()
 }
 
-/// Each row as (principal, interest, outstanding), as other engines print them.
+/// Returns each row as (principal, interest, outstanding), the form in which other engines print them.
 pub fn parts(terms: &Terms) -> Vec<(String, String, String)> {
     let print = |money: Money| money.display(2).to_string();
     let rows = schedule(terms).unwrap().instalments;
     rows.iter().map(|row| (print(row.principal), print(row.interest), print(row.outstanding))).collect()
 }
 
-/// Expects (principal, interest, outstanding) of every row.
+/// Asserts the (principal, interest, outstanding) of every row.
 pub fn expect(terms: &Terms, expected: &[(&str, &str, &str)]) {
     let actual = parts(terms);
     let actual: Vec<(&str, &str, &str)> = actual.iter().map(|(a, b, c)| (&**a, &**b, &**c)).collect();

@@ -1,4 +1,4 @@
-//! Random terms, the odd ones more often than life has them.
+//! Generators of random terms, biased towards edge cases.
 
 use super::{day, loan};
 use fen_terms::{
@@ -43,7 +43,8 @@ fn rounding() -> impl Strategy<Value = Rounding> {
         .prop_map(|(mode, to, instalment_to)| Rounding { mode, to, instalment_to })
 }
 
-/// Terms of one draw: no down payment, no grace, no fees, due days reckoned from the day of the draw.
+/// Generates terms with a single draw, no down payment, grace or fees, and due dates calculated from the date
+/// of the draw.
 pub fn plain_terms() -> impl Strategy<Value = Terms> {
     let choices = (
         prop::sample::select(Amortisation::ALL),
@@ -68,7 +69,7 @@ pub fn plain_terms() -> impl Strategy<Value = Terms> {
     )
 }
 
-/// Any terms that can be kept.
+/// Generates any valid terms.
 pub fn any_terms() -> impl Strategy<Value = Terms> {
     let choices = (
         prop::sample::select(InterestMethod::ALL),
@@ -114,7 +115,7 @@ fn delay_first_due(terms: &mut Terms, days: Option<i64>) {
     }
 }
 
-/// States the due days one by one instead of by a period.
+/// Replaces the regular period with an explicit list of due dates.
 pub fn list_due_days(terms: &mut Terms) {
     let due_dates = terms.check().unwrap().iter().map(|span| span.due).collect();
     terms.timing = Timing::Dates { due_dates, period: None };

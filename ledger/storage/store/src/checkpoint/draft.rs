@@ -1,7 +1,7 @@
-//! Writing a checkpoint: changed pages into free slots, then the manifest that names them.
+//! Writes a checkpoint: first the changed pages to free slots, then the manifest that references them.
 //!
-//! A full disk is no end: the call that met it may be made again when there is room, and the draft is still whole. That
-//! matters to a caller that tracks which pages have changed: pages handed to a draft need not be asked for twice.
+//! A full disk is recoverable: the draft stays intact, and the failed call can be retried once there is disk
+//! space. A caller that tracks dirty pages therefore never has to supply a page to a draft twice.
 
 use super::manifest::{Manifest, SLOTS_PER_LEGACY_SLOT, name_of, number_of};
 use super::{
@@ -13,26 +13,27 @@ use crate::disk::Blocks;
 use sha2::{Digest, Sha256};
 use std::sync::Arc;
 
-/// By how many slots the file grows: 4 MiB.
+/// The number of slots by which the file grows at a time (4 MiB).
 const GROWTH_SLOTS: u64 = 1024;
 
-/// A checkpoint being written, beside the one that stands. Dropped before [`Draft::finish`] succeeds it leaves nothing.
+/// A checkpoint that is being written alongside the current one. If it is dropped before [`Draft::finish`]
+/// succeeds, it has no effect.
 pub struct Draft<'s> {
     store: &'s mut PageStore,
     manifest: Manifest,
     used: Vec<bool>,
-    /// Below it no slots are taken any more.
+    /// The lowest slot that can still be allocated.
     lowest: usize,
-    /// How many slots the file has room for.
+    /// The capacity of the file in slots.
     slots: u64,
     run: Run,
-    /// Where pages are compressed to; empty where they are written whole.
+    /// The buffer for compressing pages. Empty if pages are written uncompressed.
     compressed: Vec<u8>,
     written: u64,
     finished: bool,
 }
 
-/// Pages that lie side by side, to be written together.
+/// Contiguous pages that are written together.
 struct Run {
     blocks: Blocks,
     first: u32,
@@ -57,14 +58,16 @@ impl<'s> Draft<'s> {
         })
     }
 
-    /// Puts a page, new or in the place of what the checkpoint before had. Pages of consecutive calls are written in
-    /// pieces of up to [`PIECE_BYTES`], each durable at once, so that the disk is never asked to sync much at a time.
+    /// Adds a page, or replaces that of the previous checkpoint. Pages from consecutive calls are written in
+    /// chunks of up to [`WRITE_CHUNK_BYTES`]. Each chunk is made durable immediately, so that the disk never
+    /// has much to sync at once.
     ///
     /// # Errors
-    /// After [`CheckpointFault::Full`] the same page may be put again; any other fault stops all checkpoints.
+    /// After [`CheckpointError::Full`], the same page can be retried. Any other error stops all further
+    /// checkpoints.
     ///
     /// # Panics
-    /// If `page` has not [`PAGE_BYTES`] bytes, or the draft is finished.
+    /// Panics if `page` is not [`PAGE_BYTES`] bytes long or the draft is finished.
     pub fn put(&mut self, id: PageId, page: &[u8]) -> Result<(), CheckpointError> {
         assert!(page.len() == PAGE_BYTES, "a page has {PAGE_BYTES} bytes");
         assert!(!self.finished, "a finished draft takes no more pages");
@@ -90,9 +93,9 @@ impl<'s> Draft<'s> {
         self.compressed = Vec::new();
     }
 
-    /// Compresses a page, where that saves a slot, and says what it will be known by.
+    /// Compresses a page if that saves a slot, and returns its stored size, checksum and hash.
     fn pack(&mut self, page: &[u8]) -> PageLocation {
-        // Into no room nothing is compressed.
+        // Compression fails if the buffer is empty, so the page is stored uncompressed.
         let compressed = lz4_flex::block::compress_into(page, &mut self.compressed).unwrap_or(PAGE_BYTES);
         let saves_a_slot = compressed <= PAGE_BYTES - SLOT_BYTES;
         let stored = if saves_a_slot { &self.compressed[..compressed] } else { page };
@@ -101,24 +104,25 @@ impl<'s> Draft<'s> {
         PageLocation { slot: 0, bytes: stored.len(), checksum: crc32c::crc32c(stored), hash }
     }
 
-    /// Leaves a page out from now on.
+    /// Removes a page from this and later checkpoints.
     pub fn remove(&mut self, id: PageId) {
         self.manifest.pages.remove(&id);
     }
 
-    /// How many pages were put.
+    /// Returns the number of pages added.
     pub fn written(&self) -> u64 {
         self.written
     }
 
-    /// Makes this the current checkpoint, durably, and gives its number. The one before is kept; the slots of the
-    /// one before that are free.
+    /// Durably makes this the current checkpoint and returns its number. The previous checkpoint is retained,
+    /// and the slots of the one before it are freed.
     ///
     /// # Errors
-    /// As [`Self::put`]; [`CheckpointFault::TooLarge`] for a header beyond the limit.
+    /// Returns the same errors as [`Self::put`], or [`CheckpointError::TooLarge`] if the header exceeds the
+    /// limit.
     ///
     /// # Panics
-    /// If the draft is finished.
+    /// Panics if the draft is already finished.
     pub fn finish(&mut self, header: &[u8]) -> Result<u64, CheckpointError> {
         if header.len() > HEADER_BYTES_MAX {
             return Err(CheckpointError::TooLarge { bytes: header.len(), limit: HEADER_BYTES_MAX });
@@ -145,9 +149,10 @@ impl<'s> Draft<'s> {
         Ok(number)
     }
 
-    /// The first of so many slots side by side that nothing kept lies in, the lowest behind those taken before.
+    /// Allocates the lowest `count` contiguous slots that no retained page uses, after those allocated
+    /// earlier. Returns the first.
     fn allocate_slots(&mut self, count: usize) -> Result<u32, CheckpointError> {
-        // Whole pages begin where release 0.1.0 looks for them.
+        // Uncompressed pages are aligned as release 0.1.0 expects.
         let step = if self.compressed.is_empty() { SLOTS_PER_LEGACY_SLOT } else { 1 };
         let mut first = self.lowest.next_multiple_of(step);
         while let Some(used) = self.used.iter().skip(first).take(count).rposition(|used| *used) {
@@ -170,7 +175,7 @@ impl<'s> Draft<'s> {
         u32::try_from(first).map_err(|_| CheckpointError::disk(PAGES_NAME, "growing")(source.into()))
     }
 
-    /// Takes back what [`Self::take_slots`] gave last.
+    /// Releases the slots last allocated by [`Self::allocate_slots`].
     fn release_slots(&mut self, location: &PageLocation) {
         self.lowest = to_usize(location.slot);
         self.used[self.lowest..][..location.slots()].fill(false);
@@ -194,7 +199,7 @@ fn to_usize(slot: u32) -> usize {
 }
 
 impl Run {
-    /// Adds a page as it is stored, zeros behind it.
+    /// Appends a page in its stored form, padded with zeros.
     fn add(&mut self, stored: &[u8]) {
         let slots = stored.len().div_ceil(SLOT_BYTES);
         let buffer = &mut self.blocks.as_mut_slice()[self.slots * SLOT_BYTES..][..slots * SLOT_BYTES];
@@ -206,8 +211,8 @@ impl Run {
 }
 
 impl PageStore {
-    /// Removes the manifests of all but the two kept generations. It need not be durable: what comes back after a
-    /// power cut is older than both and removed again.
+    /// Removes the manifests of all but the two retained generations. The removal need not be durable: a
+    /// manifest that reappears after a power failure is older than both and is removed again.
     fn remove_old_manifests(&self) -> Result<(), CheckpointError> {
         let directory_name = self.directory.display().to_string();
         let names = self.disk.list(&self.directory).map_err(CheckpointError::disk(&directory_name, "listing"))?;

@@ -1,111 +1,112 @@
-//! What can be wrong with a checkpoint, and what to do.
+//! Checkpoint errors and their remedies.
 
 use std::io;
 use thiserror::Error;
 
-/// A broken checkpoint, or a broken disk below it.
+/// An error caused by a corrupt checkpoint or a failure of the underlying disk.
 #[derive(Debug, Error)]
 pub enum CheckpointError {
-    /// A manifest is not what was written.
+    /// A manifest is corrupt.
     #[error(
         "{file} is damaged: {reason}. Nothing was changed. Open the generation before it if the log still reaches back to \
          it, or restore this node from its peers or from a backup"
     )]
     Corrupt {
-        /// Which file.
+        /// The file name.
         file: String,
-        /// What is wrong with it.
+        /// A description of the corruption.
         reason: &'static str,
     },
-    /// A page is not what was written.
+    /// A page is corrupt.
     #[error(
         "page {page} of table {table} is damaged ({file} at byte {offset}). Open the generation before if the log still \
          reaches back to it, or restore this node from its peers or from a backup"
     )]
     CorruptPage {
-        /// Which table.
+        /// The table number.
         table: u16,
-        /// Which page of it.
+        /// The page number within the table.
         page: u32,
-        /// Which file.
+        /// The file name.
         file: String,
-        /// Where in it the page begins.
+        /// The byte offset of the page in the file.
         offset: u64,
     },
-    /// A file is not there.
+    /// A file is missing.
     #[error("{file} is missing: put it back, or restore this node from its peers or from a backup")]
     Missing {
-        /// Which file.
+        /// The file name.
         file: String,
     },
     /// The checkpoint was written by a newer release.
     #[error("{file} has format version {found}, this release knows up to {supported}: start the newer release")]
     Newer {
-        /// Which file.
+        /// The file name.
         file: String,
-        /// Its version.
+        /// The file's format version.
         found: u32,
-        /// The newest version that this release reads.
+        /// The newest version that this release can read.
         supported: u32,
     },
-    /// A header beyond the limit.
+    /// The header exceeds the size limit.
     #[error("a header of {bytes} bytes is beyond the limit of {limit}")]
     TooLarge {
-        /// Its length.
+        /// The header's length.
         bytes: usize,
         /// The limit.
         limit: usize,
     },
-    /// No room for the checkpoint. The one before stands, and the draft too: go on when there is room.
+    /// There is no disk space for the checkpoint. The previous checkpoint and the draft remain valid, so the
+    /// call can be retried once space is available.
     #[error("the disk is full: {file} cannot grow ({source}); the checkpoint before stands; make room")]
     Full {
-        /// Which file.
+        /// The file name.
         file: String,
-        /// What the disk said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// The disk failed.
+    /// A disk operation failed.
     #[error("{operation} {file} failed: {source}")]
     Disk {
-        /// Which file.
+        /// The file name.
         file: String,
-        /// What was being done to it.
+        /// The operation that failed.
         operation: &'static str,
-        /// What the disk said.
+        /// The underlying I/O error.
         source: io::Error,
     },
     /// An earlier write or sync failed, so no more checkpoints are written.
     #[error("checkpoints have stopped after a fault ({cause}): restart the node")]
     Poisoned {
-        /// That fault.
+        /// The earlier error.
         cause: String,
     },
-    /// The callback that sees the pages refused one.
+    /// The page visitor rejected a page.
     #[error("page {page} of table {table}: {reason}")]
     Rejected {
-        /// Which table.
+        /// The table number.
         table: u16,
-        /// Which page of it.
+        /// The page number within the table.
         page: u32,
-        /// Why.
+        /// The reason for the rejection.
         reason: String,
     },
 }
 
 impl CheckpointError {
-    /// Whether bytes on disk are not what was written, or gone: another copy repairs it. A full or failing disk and a newer
-    /// format are something else.
+    /// Returns whether data on disk is corrupt or missing, which another copy can repair. This is false for a
+    /// full or failing disk and for a newer format.
     pub fn is_corruption(&self) -> bool {
         matches!(self, Self::Corrupt { .. } | Self::CorruptPage { .. } | Self::Missing { .. })
     }
 
-    /// What a failing call means that leaves the disk uncertain: a sync, or a change of names.
+    /// Maps the error of a call that leaves the disk in an unknown state: a sync or a rename.
     pub(super) fn uncertain(file: &str, operation: &'static str) -> impl FnOnce(io::Error) -> Self {
         let file = file.to_owned();
         move |source| Self::Disk { file, operation, source }
     }
 
-    /// What a failing call means otherwise; where it could not find room, nothing is broken.
+    /// Maps the error of any other call. Running out of disk space is recoverable.
     pub(super) fn disk(file: &str, operation: &'static str) -> impl FnOnce(io::Error) -> Self {
         let file = file.to_owned();
         move |source| {

@@ -1,4 +1,4 @@
-//! One checkpoint, to be read.
+//! Read access to one checkpoint.
 
 use super::manifest::Manifest;
 use super::{CheckpointError, PAGE_BYTES, PAGES_NAME, PageId, SLOT_BYTES};
@@ -7,51 +7,51 @@ use crossbeam_channel::bounded;
 use std::sync::Arc;
 use std::{iter, thread};
 
-/// How many pages are read at once where they lie side by side.
+/// The maximum number of contiguous pages read at once.
 const RUN_PAGES: usize = 32;
 
-/// From 64 MiB on it pays to read ahead.
+/// The minimum number of pages for which read-ahead pays off (64 MiB).
 const READ_AHEAD_PAGES_MIN: usize = 1024;
 
-/// So many runs are read ahead: 8 MiB.
+/// The number of runs read ahead (8 MiB).
 const READ_AHEAD_RUNS: usize = 4;
 
-/// Pages that lie side by side.
+/// A run of contiguous pages.
 type Run<'g> = Vec<(PageId, &'g PageLocation)>;
 
-/// A callback that sees the pages; a refusal ends the reading.
+/// A callback that receives each page. Returning an error stops the read.
 pub type PageVisitor<'v> = dyn FnMut(PageId, &[u8]) -> Result<(), String> + 'v;
 
-/// Where a page lies, and what it must be.
+/// The location of a page and the data needed to verify it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PageLocation {
-    /// The first of its slots of [`SLOT_BYTES`], which lie side by side.
+    /// The first of its contiguous slots of [`SLOT_BYTES`].
     pub slot: u32,
-    /// How many bytes it takes there; fewer than [`PAGE_BYTES`] are an LZ4 block.
+    /// The stored size in bytes. A size below [`PAGE_BYTES`] means an LZ4 block.
     pub bytes: usize,
-    /// CRC-32C of these bytes, verified at every reading.
+    /// The CRC-32C of the stored bytes, verified on every read.
     pub checksum: u32,
-    /// The first half of the page's SHA-256: pages of one hash are one page, on whichever node.
+    /// The first half of the page's SHA-256. Pages with the same hash are identical, on any node.
     pub hash: [u8; 16],
 }
 
 impl PageLocation {
-    /// Where it begins in the file.
+    /// Returns the page's byte offset in the file.
     pub fn offset(&self) -> u64 {
         u64::from(self.slot) * SLOT_BYTES as u64
     }
 
-    /// How many slots it takes.
+    /// Returns the number of slots that the page occupies.
     pub(super) fn slots(&self) -> usize {
         self.bytes.div_ceil(SLOT_BYTES)
     }
 
-    /// The slot behind its last one.
+    /// Returns the slot after the page's last one.
     fn end(&self) -> Option<u32> {
         self.slot.checked_add(u32::try_from(self.slots()).ok()?)
     }
 
-    /// Puts the page together from what is stored; false where that is not what was written.
+    /// Verifies and decompresses a stored page. Returns false if it is corrupt.
     fn unpack(&self, stored: &[u8], page: &mut [u8]) -> bool {
         if crc32c::crc32c(stored) != self.checksum {
             return false;
@@ -64,7 +64,7 @@ impl PageLocation {
     }
 }
 
-/// A finished checkpoint; its pages stay as they are as long as it is held.
+/// A finished checkpoint. Its pages do not change as long as it is held.
 pub struct Generation {
     manifest: Manifest,
     pages: Arc<dyn File>,
@@ -79,7 +79,7 @@ impl Generation {
         Self { manifest, pages }
     }
 
-    /// Checks that every slot lies in the file.
+    /// Checks that every slot is within the file.
     pub(super) fn open(manifest: Manifest, pages: Arc<dyn File>) -> Result<Self, CheckpointError> {
         let size = pages.size().map_err(CheckpointError::disk(PAGES_NAME, "reading"))?;
         for (id, location) in &manifest.pages {
@@ -90,22 +90,22 @@ impl Generation {
         Ok(Self { manifest, pages })
     }
 
-    /// Its number: checkpoints count from one.
+    /// Returns the generation number, which starts at 1.
     pub fn number(&self) -> u64 {
         self.manifest.generation
     }
 
-    /// What the writer wanted kept with it.
+    /// Returns the header that the writer stored with the checkpoint.
     pub fn header(&self) -> &[u8] {
         &self.manifest.header
     }
 
-    /// All pages, in the order of their ids.
+    /// Returns all pages in id order.
     pub fn pages(&self) -> impl ExactSizeIterator<Item = (PageId, &PageLocation)> {
         self.manifest.pages.iter().map(|(id, location)| (*id, location))
     }
 
-    /// The manifest's pages, to begin the next one from.
+    /// Returns the manifest, from which the next checkpoint starts.
     pub(super) fn manifest(&self) -> &Manifest {
         &self.manifest
     }
@@ -114,13 +114,13 @@ impl Generation {
         &self.pages
     }
 
-    /// Reads one page; false if there is no such page.
+    /// Reads one page. Returns false if the page does not exist.
     ///
     /// # Errors
-    /// [`CheckpointFault::DamagedPage`], or what the disk says.
+    /// Returns [`CheckpointError::CorruptPage`] or a disk error.
     ///
     /// # Panics
-    /// If `page` has not [`PAGE_BYTES`] bytes.
+    /// Panics if `page` is not [`PAGE_BYTES`] bytes long.
     pub fn read(&self, id: PageId, page: &mut [u8]) -> Result<bool, CheckpointError> {
         assert!(page.len() == PAGE_BYTES, "a page has {PAGE_BYTES} bytes");
         let Some(location) = self.manifest.pages.get(&id) else { return Ok(false) };
@@ -133,10 +133,10 @@ impl Generation {
         Ok(true)
     }
 
-    /// Shows every page, verified, in the order of their ids. Pages lie at addresses that are multiples of 4,096.
+    /// Verifies and visits every page in id order. The page buffers are aligned to 4,096 bytes.
     ///
     /// # Errors
-    /// The first page that is damaged, or that `visit` refuses.
+    /// Returns an error for the first page that is corrupt or that `visit` rejects.
     pub fn load(&self, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
         if self.manifest.pages.len() >= READ_AHEAD_PAGES_MIN {
             return self.load_ahead(visit);
@@ -150,7 +150,7 @@ impl Generation {
         Ok(())
     }
 
-    /// As [`Self::load`], with a thread that reads while pages are shown.
+    /// Like [`Self::load`], but a separate thread reads ahead while pages are visited.
     fn load_ahead(&self, visit: &mut PageVisitor<'_>) -> Result<(), CheckpointError> {
         thread::scope(|scope| {
             let (filled_tx, filled_rx) = bounded(READ_AHEAD_RUNS);
@@ -180,7 +180,7 @@ impl Generation {
         })
     }
 
-    /// Its pages in the order of their ids, together where they lie side by side.
+    /// Returns the pages in id order, grouped into contiguous runs.
     fn runs(&self) -> impl Iterator<Item = Run<'_>> {
         let mut rest = self.pages().peekable();
         iter::from_fn(move || {
@@ -195,7 +195,7 @@ impl Generation {
         })
     }
 
-    /// Reads pages that lie side by side as they are stored, and puts them together.
+    /// Reads a run of contiguous pages in their stored form and unpacks them.
     fn read_run(
         &self,
         run: &Run<'_>,

@@ -1,7 +1,8 @@
-//! Manifests: which page lies in which slot, with its checksum and hash, and the writer's header.
+//! Manifests, which store the slot, checksum and hash of each page, and the writer's header.
 //!
-//! On disk: a fixed head of 64 bytes, the header, and one entry of 32 bytes for each page in the order of their ids,
-//! all under one checksum. A manifest is written aside, synced and renamed, so it is there whole or not at all.
+//! On-disk format: a fixed 64-byte prefix, the header, and one 32-byte entry per page in id order, all
+//! covered by one checksum. A manifest is written to a temporary file, synced and renamed, so it appears
+//! atomically.
 
 use super::{TEMP_MANIFEST_NAME, CheckpointError, HEADER_BYTES_MAX, PAGE_BYTES, PageId, PageLocation, SLOT_BYTES};
 use crate::disk::Disk;
@@ -9,24 +10,25 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The newest format, and the newest that this release reads.
+/// The current format version, which is also the newest that this release can read.
 pub(super) const VERSION: u32 = 2;
 
-/// The format of release 0.1.0: pages as they are, in slots of their size. It is written where all pages are so.
+/// The format of release 0.1.0: uncompressed pages in page-sized slots. It is written if all pages are stored
+/// that way.
 const UNCOMPRESSED_VERSION: u32 = 1;
 
-/// How many of today's slots such a slot is as large as.
+/// The number of current slots per slot of that legacy format.
 pub(super) const SLOTS_PER_LEGACY_SLOT: usize = PAGE_BYTES / SLOT_BYTES;
 
 const MAGIC: [u8; 8] = *b"FEN-PAGE";
 const PREFIX: &str = "MANIFEST-";
 
-/// The file name of a generation's manifest.
+/// Returns the file name of a generation's manifest.
 pub(super) fn name_of(generation: u64) -> String {
     format!("{PREFIX}{generation:020}")
 }
 
-/// The generation whose manifest bears a name, if one does.
+/// Returns the generation number if `name` is a manifest's file name.
 pub(super) fn number_of(name: &str) -> Option<u64> {
     let number = name.strip_prefix(PREFIX)?.parse().ok()?;
     (name_of(number) == name).then_some(number)
@@ -37,7 +39,7 @@ pub(super) fn number_of(name: &str) -> Option<u64> {
 struct ManifestPrefix {
     magic: [u8; 8],
     version: u32,
-    /// Over all that follows, to the end of the file.
+    /// The checksum of everything after this field, to the end of the file.
     checksum: u32,
     generation: u64,
     pages: u64,
@@ -54,7 +56,7 @@ const _: () = assert!(size_of::<ManifestPrefix>() == HEAD_BYTES);
 struct PageEntry {
     hash: [u8; 16],
     table: u16,
-    /// How many bytes a page was compressed to; 0 for one as it is.
+    /// The compressed size of the page, or 0 if it is uncompressed.
     compressed_bytes: u16,
     page: u32,
     slot: u32,
@@ -64,7 +66,7 @@ struct PageEntry {
 const ENTRY_BYTES: usize = 32;
 const _: () = assert!(size_of::<PageEntry>() == ENTRY_BYTES);
 
-/// What a manifest says.
+/// The contents of a manifest.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(super) struct Manifest {
     pub(super) generation: u64,
@@ -95,7 +97,7 @@ impl Manifest {
         for (id, location) in &self.pages {
             let PageLocation { slot, bytes: stored, checksum, hash } = *location;
             let slot = if is_legacy { legacy_slot(location).unwrap_or(slot) } else { slot };
-            // A page as it is has 2^16.
+            // An uncompressed page has 2^16 bytes, which is stored as 0.
             let compressed_bytes = u16::try_from(stored).unwrap_or(0);
             let item = PageEntry { hash, table: id.table, compressed_bytes, page: id.page, slot, checksum };
             bytes.extend_from_slice(item.as_bytes());
@@ -105,7 +107,7 @@ impl Manifest {
         bytes
     }
 
-    /// Reads the bytes of the file that bears `generation`'s name.
+    /// Decodes the contents of the manifest file for `generation`.
     pub(super) fn decode(bytes: &[u8], generation: u64) -> Result<Self, CheckpointError> {
         let file = name_of(generation);
         let corrupt = |reason| CheckpointError::Corrupt { file: file.clone(), reason };
@@ -153,7 +155,7 @@ impl Manifest {
         Self::decode(&bytes, generation)
     }
 
-    /// Puts the manifest in its place, durably.
+    /// Writes the manifest atomically and durably.
     pub(super) fn write(&self, disk: &dyn Disk, directory: &Path) -> Result<(), CheckpointError> {
         let (temp_path, name) = (directory.join(TEMP_MANIFEST_NAME), name_of(self.generation));
         match disk.remove(&temp_path) {
@@ -170,7 +172,8 @@ impl Manifest {
     }
 }
 
-/// The pages, if their ids rise; a slot is as large as so many of today's.
+/// Decodes the page entries if their ids are strictly ascending. Slot numbers are multiplied by the given
+/// factor to convert them to the current slot size.
 fn decode_items(items: &[[u8; ENTRY_BYTES]], slot_scale: u32) -> Option<BTreeMap<PageId, PageLocation>> {
     let mut pages = BTreeMap::new();
     for item in items {
@@ -270,7 +273,8 @@ mod tests {
             prop_assert!(Manifest::decode(&bytes, 1).is_err());
         }
 
-        /// Under a right checksum wild fields neither panic nor make it reserve more than it was given.
+        /// With a valid checksum, arbitrary field values cause neither a panic nor an allocation larger than
+        /// the input.
         #[test]
         fn arbitrary_fields_are_harmless(bytes in proptest::collection::vec(any::<u8>(), 48..400)) {
             let mut bytes = [[0; 16].as_slice(), &bytes].concat();

@@ -1,4 +1,4 @@
-//! Tests of the page store as a whole.
+//! End-to-end tests of the page store.
 
 use super::*;
 use crate::disk::{Call, InjectedFault, Effect, MemoryDisk, RealDisk};
@@ -6,14 +6,14 @@ use std::collections::BTreeMap;
 
 const DIRECTORY: &str = "checkpoint";
 
-/// The pages that a checkpoint should hold: which version of which page.
+/// The expected contents of a checkpoint: the version of each page.
 type Model = BTreeMap<PageId, u64>;
 
 fn open(disk: &MemoryDisk) -> Result<PageStore, CheckpointError> {
     PageStore::open(Arc::new(disk.clone()), Path::new(DIRECTORY))
 }
 
-/// Some compress well, some less, some not at all.
+/// Generates a page's contents. Some pages compress well, some poorly and some not at all.
 fn page_of(id: PageId, version: u64) -> Vec<u8> {
     let seed = u64::from(id.table) << 48 | u64::from(id.page) << 16 | version;
     let mut word = seed.wrapping_mul(0x9E37_79B9_7F4A_7C15);
@@ -27,7 +27,8 @@ fn page_of(id: PageId, version: u64) -> Vec<u8> {
     words.collect()
 }
 
-/// The pages that checkpoint `number` changes, in tables that grow, and one that it removes.
+/// Returns the pages that checkpoint `number` changes, in growing tables, and the page that it removes, if
+/// any.
 fn changes(number: u64) -> (Vec<PageId>, Option<PageId>) {
     let id = |table, page: u64| PageId { table, page: u32::try_from(page).unwrap() };
     let changed = vec![id(1, number), id(1, number / 2), id(2, number % 3), id(7, 0)];
@@ -38,7 +39,7 @@ fn header_of(number: u64) -> Vec<u8> {
     format!("checkpoint {number}").into_bytes()
 }
 
-/// What the pages are after `number` checkpoints.
+/// Returns the expected pages after `number` checkpoints.
 fn model_of(number: u64) -> Model {
     let mut model = Model::new();
     for number in 1..=number {
@@ -49,9 +50,10 @@ fn model_of(number: u64) -> Model {
     model
 }
 
-/// Writes the next checkpoint and says which it was.
+/// Writes the next checkpoint and returns its number.
 fn write(store: &mut PageStore) -> Result<u64, CheckpointError> {
-    // The number in the header, not the generation: a failed checkpoint may use up a generation.
+    // Use the number in the header rather than the generation, because a failed checkpoint may consume a
+    // generation.
     let number = next_of(store.header());
     let (changed, removed) = changes(number);
     let mut draft = store.draft()?;
@@ -70,7 +72,7 @@ fn next_of(header: &[u8]) -> u64 {
     text.strip_prefix("checkpoint ").map_or(0, |number| number.parse().unwrap()) + 1
 }
 
-/// Checks that a generation is exactly some checkpoint, and says which.
+/// Checks that a generation exactly matches some checkpoint, and returns that checkpoint's number.
 fn check(generation: &Generation) -> Result<u64, CheckpointError> {
     let number = next_of(generation.header()) - 1;
     let mut expected = model_of(number).into_iter();
@@ -189,7 +191,8 @@ fn reader_pins_its_generation() {
     }
 }
 
-/// A life: opens, checks, writes some checkpoints. Whatever stops it, what comes next must be `asked` or one before.
+/// Runs one process lifetime: opens the store, checks it and writes some checkpoints. However it is
+/// interrupted, the next run must find the last finished checkpoint or the one being written.
 fn run_lifetime(disk: &MemoryDisk, finished: &mut u64, checkpoints: u64) -> Result<(), CheckpointError> {
     let mut store = open(disk)?;
     let number = check(&store.current())?;
@@ -221,13 +224,13 @@ fn survives_power_loss_at_every_call() {
     }
 }
 
-/// The first checkpoints are made; another life reads them and goes on.
+/// Runs two lifetimes. The first writes the initial checkpoints, and the second reads them and continues.
 fn run_two_lifetimes(disk: &MemoryDisk, finished: &mut u64) -> Result<(), CheckpointError> {
     run_lifetime(disk, finished, 2)?;
     run_lifetime(disk, finished, 2)
 }
 
-/// How many disk calls two lives make.
+/// Returns the number of disk calls that two lifetimes make.
 fn calls_in_two_lifetimes() -> u64 {
     let disk = MemoryDisk::new();
     run_two_lifetimes(&disk, &mut 0).unwrap();
@@ -243,7 +246,7 @@ fn survives_kill_at_every_call() {
         assert!(run_two_lifetimes(&disk, &mut finished).is_err());
         disk.kill();
         run_lifetime(&disk, &mut finished, 0).unwrap();
-        // What was read once is durable from then on.
+        // Anything that has been read once is durable from then on.
         disk.crash(after);
         run_lifetime(&disk, &mut finished, 1).unwrap();
     }
@@ -297,7 +300,7 @@ fn full_disk_preserves_previous_checkpoint() {
     assert_eq!(check(&open(&disk).unwrap().current()).unwrap(), 2);
 }
 
-/// Every call of a draft meets a full disk at some time and is made again.
+/// Every call on a draft hits a full disk at some point and is retried.
 #[test]
 fn draft_resumes_when_space_is_available() {
     let disk = MemoryDisk::new();

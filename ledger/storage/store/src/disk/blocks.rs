@@ -1,8 +1,8 @@
-//! Memory in whole blocks, aligned so that a disk can take it without a copy.
+//! Block-aligned buffers for direct I/O without copying.
 
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The unit of direct writes: offsets, lengths and addresses are multiples of it.
+/// The block size for direct writes. Offsets, lengths and addresses must be multiples of it.
 pub const BLOCK_BYTES: usize = 4096;
 
 #[derive(Clone, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -17,27 +17,27 @@ pub struct Blocks {
 }
 
 impl Blocks {
-    /// `length` zero bytes.
+    /// Creates a buffer of `length` zero bytes.
     pub fn zeroed(length: usize) -> Self {
         Self { blocks: vec![Block([0; BLOCK_BYTES]); length.div_ceil(BLOCK_BYTES)], length }
     }
 
-    /// The bytes.
+    /// Returns the bytes.
     pub fn as_slice(&self) -> &[u8] {
         &self.blocks.as_bytes()[..self.length]
     }
 
-    /// The bytes, to be written.
+    /// Returns the bytes as a mutable slice.
     pub fn as_mut_slice(&mut self) -> &mut [u8] {
         &mut self.blocks.as_mut_slice().as_mut_bytes()[..self.length]
     }
 
-    /// How many bytes.
+    /// Returns the length in bytes.
     pub fn len(&self) -> usize {
         self.length
     }
 
-    /// Whether there are none.
+    /// Returns whether the buffer is empty.
     pub fn is_empty(&self) -> bool {
         self.length == 0
     }
@@ -55,7 +55,7 @@ impl core::fmt::Debug for Blocks {
     }
 }
 
-/// Whether a disk may take these bytes as they lie, without a copy.
+/// Returns whether a buffer and offset are aligned for direct I/O without a copy.
 pub(super) fn is_block_aligned(buffer: &[u8], offset: u64) -> bool {
     let block = BLOCK_BYTES as u64;
     !buffer.is_empty()

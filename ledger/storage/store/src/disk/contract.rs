@@ -1,4 +1,4 @@
-//! What every disk promises, tried on each of them.
+//! Contract tests that run against every disk implementation.
 
 use super::{BLOCK_BYTES, Blocks, Disk, MemoryDisk, RealDisk};
 use std::io::ErrorKind;

@@ -1,14 +1,16 @@
-//! A disk in memory that behaves as badly as a real one may, and the same way every time.
+//! A deterministic in-memory disk that can fail in every way that a real one can.
 //!
-//! It keeps apart what was written and what was made durable, in sectors of 512 bytes, the unit that a device
-//! writes whole. [`MemoryDisk::crash`] leaves of everything since the last sync whatever a seed says: any subset of
-//! the sectors, any prefix of the creations, renames and removals of names. [`MemoryDisk::fail`] arranges for a call to
-//! fail, tear or stop the machine; [`MemoryDisk::flip`] lets a bit rot.
+//! It tracks written and durable data separately, in 512-byte sectors, the unit that a device writes
+//! atomically. [`MemoryDisk::crash`] uses a seed to choose what survives of the changes since the last sync:
+//! any subset of the sectors, and any prefix of the creations, renames and removals. [`MemoryDisk::fail`]
+//! makes a call fail, tear or halt the machine. [`MemoryDisk::flip`] simulates bit rot.
 //!
-//! **Invariants.** No clock, no thread, no randomness but the seeds given. After a failed sync the sectors it did
-//! not write stay volatile until they are written again: a second sync does not save them, as in Linux.
+//! **Invariants.** There is no clock, no thread and no randomness beyond the given seeds. After a failed
+//! sync, the unwritten sectors stay volatile until they are written again. As in Linux, a second sync does
+//! not persist them.
 //!
-//! Deliberately absent: delays (the simulator's), and crashes that lose a directory (only names in it).
+//! Not modelled, by design: latency (which the simulator adds), and crashes that lose a directory rather than
+//! entries in it.
 
 mod content;
 
@@ -19,7 +21,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// The kinds of call that can be made to fail.
+/// The kinds of call into which a fault can be injected.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Call {
     /// Reading from a file.
@@ -28,36 +30,36 @@ pub enum Call {
     Write,
     /// Syncing a file or a directory.
     Sync,
-    /// Creating, renaming or removing a name.
+    /// Creating, renaming or removing a file.
     Name,
     /// Reserving space.
     Allocate,
 }
 
-/// What happens at the chosen call.
+/// The effect of an injected fault.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Effect {
-    /// The call fails and does nothing; later calls work.
+    /// The call fails with no effect. Later calls succeed.
     Fail,
-    /// A write puts down some of its sectors, by the seed, and fails; other calls fail and do nothing.
+    /// A write stores a seeded subset of its sectors and then fails. Any other call fails with no effect.
     Tear(u64),
-    /// The machine stops: this call and all later ones fail until [`MemoryDisk::crash`]. A write or renaming has
-    /// been handed to the device, so the crash decides what is left of it.
+    /// The machine halts: this call and all later ones fail until [`MemoryDisk::crash`]. A write or rename
+    /// has already reached the device, so the crash determines how much of it survives.
     Halt,
 }
 
-/// One thing that shall go wrong.
+/// A fault to inject.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct InjectedFault {
-    /// Which calls are counted; `None` for all of them.
+    /// The kind of call to count, or `None` for all calls.
     pub call: Option<Call>,
-    /// How many of these calls still succeed before.
+    /// The number of such calls that succeed first.
     pub after: u64,
-    /// What happens then, once.
+    /// The effect, which is applied once.
     pub effect: Effect,
 }
 
-/// A disk in memory; clones are the same disk.
+/// An in-memory disk. Clones share the same state.
 #[derive(Clone, Default)]
 pub struct MemoryDisk {
     state: Arc<Mutex<State>>,
@@ -68,15 +70,15 @@ struct State {
     directories: BTreeSet<PathBuf>,
     names: Names,
     names_durable: Names,
-    /// Changes of names since, in order.
+    /// The directory changes that are not yet durable, in order.
     changes: Vec<Change>,
-    /// Contents by number; those that no name leads to stay readable through open handles.
+    /// The file contents, by number. Unlinked files remain readable through open handles.
     contents: Vec<Content>,
     pending_faults: Vec<InjectedFault>,
     capacity: Option<u64>,
     calls: u64,
     halted: bool,
-    /// Counts crashes: handles opened before one are dead.
+    /// The number of crashes so far. A crash invalidates all open handles.
     epoch: u64,
 }
 
@@ -112,11 +114,11 @@ impl Change {
     }
 }
 
-/// What a counted call is to do.
+/// The outcome chosen for a counted call.
 enum CallOutcome {
     Proceed,
     Tear(u64),
-    /// Do it, then report the failure.
+    /// Perform the call, then report a failure.
     Halt,
 }
 
@@ -129,7 +131,7 @@ fn halted() -> io::Error {
 }
 
 impl State {
-    /// Counts a call and says how it goes.
+    /// Counts a call and returns its outcome.
     fn call(&mut self, call: Call) -> io::Result<CallOutcome> {
         if self.halted {
             return Err(halted());
@@ -199,18 +201,18 @@ fn finish(outcome: &CallOutcome) -> io::Result<()> {
 }
 
 impl MemoryDisk {
-    /// An empty disk without a limit.
+    /// Creates an empty disk with unlimited capacity.
     pub fn new() -> Self {
         Self::default()
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        // A test that panicked elsewhere leaves the state whole: nothing here panics half-way.
+        // A poisoned lock is safe to use, because nothing here panics in the middle of an update.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Cuts the power and starts again: of what was not durable the seed says what is left, open handles are
-    /// dead, and troubles not yet met are forgotten.
+    /// Simulates a power loss and restart. The seed determines which non-durable data survives. Open handles
+    /// become invalid, and pending faults are cleared.
     pub fn crash(&self, seed: u64) {
         let state = &mut *self.state();
         let mut rng = SeededRng::new(seed);
@@ -227,7 +229,8 @@ impl MemoryDisk {
         state.epoch += 1;
     }
 
-    /// Kills the process, not the machine: everything written is still there, open handles are dead.
+    /// Simulates killing the process but not the machine. All written data survives, and open handles become
+    /// invalid.
     pub fn kill(&self) {
         let state = &mut *self.state();
         state.pending_faults.clear();
@@ -235,7 +238,7 @@ impl MemoryDisk {
         state.epoch += 1;
     }
 
-    /// Another disk with the same content, as an image of the machine has it.
+    /// Returns an independent disk with the same contents, like a machine image.
     #[must_use]
     pub fn image(&self) -> Self {
         let state = self.state();
@@ -249,32 +252,32 @@ impl MemoryDisk {
         Self { state: Arc::new(Mutex::new(image)) }
     }
 
-    /// Arranges for something to go wrong.
+    /// Schedules a fault.
     pub fn fail(&self, injection: InjectedFault) {
         self.state().pending_faults.push(injection);
     }
 
-    /// Forgets the troubles not yet met.
+    /// Clears all pending faults.
     pub fn heal(&self) {
         self.state().pending_faults.clear();
     }
 
-    /// How many calls were made so far (opening and listing are not counted).
+    /// Returns the number of calls so far, excluding opens and listings.
     pub fn calls(&self) -> u64 {
         self.state().calls
     }
 
-    /// Limits the sum of all files' sizes; `None` lifts the limit.
+    /// Limits the total size of all files. `None` removes the limit.
     pub fn set_capacity(&self, bytes: Option<u64>) {
         self.state().capacity = bytes;
     }
 
-    /// The sum of all files' sizes, as the limit counts it.
+    /// Returns the total size of all files, as counted against the limit.
     pub fn used_bytes(&self) -> u64 {
         self.state().used_bytes()
     }
 
-    /// Inverts bit `bit` (0 to 7) of the byte at `offset`, durably. False where there is no such byte.
+    /// Durably inverts bit `bit` (0 to 7) of the byte at `offset`. Returns `false` if there is no such byte.
     pub fn flip(&self, path: &Path, offset: u64, bit: u8) -> bool {
         let state = &mut *self.state();
         match state.names.get(path) {

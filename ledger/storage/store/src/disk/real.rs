@@ -1,9 +1,9 @@
-//! The operating system's disk: one directory, held exclusively.
+//! The operating system's disk: one directory with an exclusive lock.
 //!
-//! **Invariants.** While a [`RealDisk`] lives no other process opens the same directory (an advisory `flock`, so it
-//! goes with the process, however that ends). Writes that must be durable bypass the page cache where the file
-//! system allows it (`O_DIRECT` with `O_DSYNC`); where it refuses (tmpfs, some overlays) they are ordinary writes
-//! followed by `fdatasync`, as durable and slower.
+//! **Invariants.** While a [`RealDisk`] exists, no other process can open the same directory. The lock is an
+//! advisory `flock`, so it is released however the process ends. Durable writes bypass the page cache if the
+//! file system supports it (`O_DIRECT` with `O_DSYNC`). Otherwise (tmpfs, some overlays) they are ordinary
+//! writes followed by `fdatasync`, which is equally durable but slower.
 
 use super::blocks::is_block_aligned;
 use super::{Disk, File};
@@ -17,42 +17,42 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use thiserror::Error;
 
-/// The file whose lock says that a directory is in use; holds the process id of its holder, for people.
+/// The lock file that marks a directory as in use. It contains the holder's process id, for operators.
 const LOCK_NAME: &str = "LOCK";
 
-/// Why a directory could not be opened.
+/// An error from opening a directory.
 #[derive(Debug, Error)]
 pub enum OpenError {
-    /// Another process, or another ledger in this one, holds it.
+    /// The directory is locked by another process, or by another ledger in this process.
     #[error("{directory} is in use by process {holder}: stop it, or choose another directory")]
     Locked {
         /// The directory.
         directory: PathBuf,
-        /// The process id that the holder has left, or "unknown".
+        /// The process id that the holder recorded, or "unknown".
         holder: String,
     },
-    /// It may be read but not written.
+    /// The directory is readable but not writable.
     #[error(
         "{directory} cannot be written ({source}): check its owner and permissions, and how it is mounted"
     )]
     ReadOnly {
         /// The directory.
         directory: PathBuf,
-        /// What the system said.
+        /// The underlying OS error.
         source: io::Error,
     },
-    /// Something else bears that name.
+    /// The path exists but is not a directory.
     #[error("{directory} is not a directory: give the path of a directory, new or existing")]
     NotADirectory {
         /// The path.
         directory: PathBuf,
     },
-    /// Anything else.
+    /// Any other error.
     #[error("{directory} cannot be opened: {source}")]
     Other {
         /// The directory.
         directory: PathBuf,
-        /// What the system said.
+        /// The underlying OS error.
         source: io::Error,
     },
 }
@@ -71,22 +71,23 @@ impl OpenError {
     }
 }
 
-/// A directory of the operating system.
+/// A disk backed by a file system directory.
 #[derive(Debug)]
 pub struct RealDisk {
     root: PathBuf,
-    /// Dropping it gives the directory free; none where it is shared.
+    /// The lock file, which releases the directory when dropped. `None` for a shared directory.
     lock: Option<fs::File>,
 }
 
 impl RealDisk {
-    /// Opens a directory, creating it where there is none, and holds it against others until dropped.
+    /// Opens a directory, creating it if needed, and locks it until dropped.
     ///
     /// # Errors
-    /// See [`OpenFault`]: in use, not writable, not a directory, or what the system says.
+    /// Returns an [`OpenError`] if the path is in use, is not writable or is not a directory, or on any other
+    /// OS error.
     pub fn open(directory: &Path) -> Result<Self, OpenError> {
         let error = |source| OpenError::from_io(directory, source);
-        // The books are nobody else's to read. A folder that is there keeps the rights that it was given.
+        // No other user may read the ledger. An existing directory keeps its permissions.
         fs::DirBuilder::new().recursive(true).mode(0o700).create(directory).map_err(error)?;
         let mut lock = fs::OpenOptions::new()
             .read(true)
@@ -112,18 +113,20 @@ impl RealDisk {
         Ok(Self { root, lock: Some(lock) })
     }
 
-    /// A directory that several processes use at once, such as a mount that nodes share. Nobody holds it, and it is looked for at
-    /// each call, as it may be away for a while; it is never created. What lies there is opened to be read.
+    /// Uses a directory that several processes share, such as a mount common to all nodes. It is never locked
+    /// or created, and is looked up on every call because it may be temporarily unavailable. Existing files
+    /// are opened read-only.
     pub fn shared(directory: &Path) -> Self {
         Self { root: directory.to_owned(), lock: None }
     }
 
-    /// The process that has opened a directory last, whether it still holds it or not; for who waits for others' work.
+    /// Returns the id of the process that last opened a directory, whether or not it still holds the lock.
+    /// Useful when waiting for another process.
     pub fn last_holder(directory: &Path) -> Option<u32> {
         fs::read_to_string(directory.join(LOCK_NAME)).ok()?.trim().parse().ok()
     }
 
-    /// The directory, as an absolute path.
+    /// Returns the directory's absolute path.
     pub fn root(&self) -> &Path {
         &self.root
     }
@@ -136,7 +139,7 @@ impl RealDisk {
 
 impl Disk for RealDisk {
     fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
-        // What is shared is written once and only read afterwards, perhaps by somebody who may not write.
+        // Shared files are written once and then only read, possibly by a process without write permission.
         let is_writable = self.lock.is_some();
         let file = fs::OpenOptions::new().read(true).write(is_writable).open(self.resolve(path))?;
         Ok(Arc::new(RealFile::new(file)))
@@ -148,7 +151,7 @@ impl Disk for RealDisk {
     }
 
     fn create_dir(&self, path: &Path) -> io::Result<()> {
-        // Where a mount is away, its files would fill the disk under it.
+        // If the mount is missing, creating files here would fill the underlying disk.
         if self.lock.is_none() && !self.root.is_dir() {
             let reason = "it is not there: mount it, or create it";
             return Err(io::Error::new(io::ErrorKind::NotFound, reason));
@@ -183,9 +186,9 @@ impl Disk for RealDisk {
 
 struct RealFile {
     file: fs::File,
-    /// The same file once more, past the page cache; opened at first need, `None` where refused.
+    /// A second handle to the file for direct I/O. It is opened on first use, and is `None` if unsupported.
     direct: OnceLock<Option<fs::File>>,
-    /// Some file systems open for direct access and then refuse it.
+    /// Whether direct I/O has failed. Some file systems accept the open and then reject the I/O.
     direct_unsupported: AtomicBool,
 }
 
@@ -194,12 +197,12 @@ impl RealFile {
         Self { file, direct: OnceLock::new(), direct_unsupported: AtomicBool::new(false) }
     }
 
-    /// The way past the page cache for `buffer` at `offset`, where there is one.
+    /// Returns the direct I/O handle, if it can be used for `buffer` at `offset`.
     fn direct(&self, buffer: &[u8], offset: u64) -> Option<&fs::File> {
         if !is_block_aligned(buffer, offset) || self.direct_unsupported.load(Ordering::Relaxed) {
             return None;
         }
-        // By descriptor, not by name: the file may have been renamed since it was opened.
+        // Reopen by descriptor, because the file may have been renamed since it was opened.
         let open = || {
             let path = format!("/proc/self/fd/{}", self.file.as_raw_fd());
             let flags = OFlags::RDWR | OFlags::DIRECT | OFlags::DSYNC | OFlags::CLOEXEC;
@@ -210,8 +213,8 @@ impl RealFile {
 }
 
 impl RealFile {
-    /// What a direct call came to, or `None` where the file system refused it: then nothing was done, the ordinary way
-    /// is as good, and is taken from now on.
+    /// Returns the result of a direct I/O call, or `None` if the file system rejected it. A rejected call had
+    /// no effect, and buffered I/O is used from then on.
     fn check_direct_result(&self, result: io::Result<()>) -> Option<io::Result<()>> {
         if result.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::InvalidInput) {
             self.direct_unsupported.store(true, Ordering::Relaxed);
@@ -263,7 +266,7 @@ impl File for RealFile {
         }
         let reserved = rustix::fs::fallocate(&self.file, FallocateFlags::empty(), 0, size);
         if reserved == Err(rustix::io::Errno::OPNOTSUPP) {
-            // Without reservation at least the length is right; a full disk then shows at the write.
+            // Without preallocation, at least set the length. A full disk is then detected on write.
             return if self.size()? < size { self.file.set_len(size) } else { Ok(()) };
         }
         Ok(reserved?)

@@ -1,18 +1,19 @@
-//! A blocked Bloom filter: every fingerprint has one line of 64 bytes and sets one bit in each of its eight words.
+//! A blocked Bloom filter. Each fingerprint maps to one 64-byte line and sets one bit in each of its eight
+//! words.
 //!
-//! At 12 bits a key about one absent key in 200 passes. A probe is one cache miss, and probes of a batch do not
-//! wait for each other, so the processor overlaps them.
+//! At 12 bits per key, the false positive rate is about 1 in 200. A probe costs one cache miss, and the
+//! probes of a batch are independent, so the CPU overlaps them.
 
 use super::key::{FINGERPRINT_BITS, Key};
 use crate::segment::{high_half, narrow};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// Bits a key.
+/// The number of bits per key.
 const KEY_BITS: u64 = 12;
-/// Bytes of a line.
+/// The size of a line, in bytes.
 pub(crate) const LINE_BYTES: usize = 64;
 
-/// How many lines are asked for together: they stay in the first cache until they are looked into.
+/// The number of lines prefetched together. They stay in the L1 cache until they are tested.
 const PREFETCH_GROUP: usize = 128;
 
 /// One cache line.
@@ -24,12 +25,12 @@ struct Line {
 
 const _: () = assert!(size_of::<Line>() == LINE_BYTES);
 
-/// See the module's words.
+/// A blocked Bloom filter. See the module documentation.
 pub(crate) struct Filter {
     lines: Vec<Line>,
 }
 
-/// The bits in the line: 6 for each word.
+/// Derives a fingerprint's bit positions within its line, using 6 bits per word.
 #[inline]
 fn spread(fingerprint: u64) -> u64 {
     let mixed = fingerprint.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
@@ -48,7 +49,7 @@ fn line_bits(fingerprint: u64) -> Line {
 }
 
 impl Filter {
-    /// Empty, for so many keys.
+    /// Creates an empty filter sized for `count` keys.
     pub(crate) fn for_keys(count: u64) -> Self {
         Self::zeroed(lines_for(count))
     }
@@ -57,20 +58,20 @@ impl Filter {
         Self { lines: vec![Line::default(); lines.max(1)] }
     }
 
-    /// A filter of so many bytes, filled by `read`.
+    /// Creates a filter of `bytes` bytes and fills it using `read`.
     pub(crate) fn filled<E>(bytes: usize, read: impl FnOnce(&mut [u8]) -> Result<(), E>) -> Result<Self, E> {
         let mut filter = Self::zeroed(bytes / LINE_BYTES);
         read(filter.lines.as_mut_slice().as_mut_bytes())?;
         Ok(filter)
     }
 
-    /// All lines as bytes.
+    /// Returns all lines as bytes.
     pub(crate) fn bytes(&self) -> &[u8] {
         self.lines.as_slice().as_bytes()
     }
 
-    /// The line of a fingerprint. Lines rise with fingerprints: a run, which is written in their order, fills its
-    /// filter from the first line to the last.
+    /// Returns the line index of a fingerprint. It increases with the fingerprint, so a run, which is written
+    /// in fingerprint order, fills its filter sequentially.
     #[inline]
     fn line_index(&self, fingerprint: u64) -> usize {
         let choice = fingerprint << (64 - FINGERPRINT_BITS);
@@ -86,11 +87,11 @@ impl Filter {
         }
     }
 
-    /// Whether a fingerprint may have been added; `false` is certain.
+    /// Returns whether a fingerprint may have been added. `false` is definitive.
     #[inline]
     pub(crate) fn may_contain(&self, fingerprint: u64) -> bool {
         let line = &self.lines[self.line_index(fingerprint)];
-        // All eight words, without a branch between: most probes fail, at an unforeseeable word.
+        // Test all eight words without branching, since most probes fail at an unpredictable word.
         let missing = line
             .words
             .iter()
@@ -99,9 +100,9 @@ impl Filter {
         missing == 0
     }
 
-    /// Keeps of the places those whose keys may have been added.
+    /// Retains the indices whose keys may have been added.
     ///
-    /// The lines of a group are asked for before any is looked into, so that the memory's answers do not wait for each other.
+    /// A group's lines are prefetched before any is tested, so that the memory accesses overlap.
     pub(crate) fn retain_candidates(&self, keys: &[Key], indices: &mut Vec<usize>) {
         let mut retained = 0;
         for begin in (0..indices.len()).step_by(PREFETCH_GROUP) {
@@ -110,7 +111,7 @@ impl Filter {
             let lines = group.map(|line_index| self.lines[self.line_index(keys[*line_index].fingerprint())].words[0]);
             core::hint::black_box(lines.fold(0, |seen, word| seen ^ word));
             for position in begin..end {
-                // Without a branch, for whether a key passes cannot be foreseen.
+                // Avoid a branch, since it is unpredictable whether a key passes.
                 indices[retained] = indices[position];
                 retained += usize::from(self.may_contain(keys[indices[position]].fingerprint()));
             }
@@ -119,7 +120,7 @@ impl Filter {
     }
 }
 
-/// Lines for so many keys.
+/// Returns the number of lines for `count` keys.
 pub(crate) fn lines_for(count: u64) -> usize {
     usize::try_from((count * KEY_BITS).div_ceil(512)).unwrap_or(usize::MAX).max(1)
 }

@@ -1,22 +1,22 @@
-//! What is looked for, and its fingerprint.
+//! Index keys and their fingerprints.
 
 use crate::segment::{high_half, low_half};
 use fen_book::TransferId;
 
-/// Bits of a fingerprint: at ten million keys one absent key in 100,000 meets another's fingerprint, and that only
-/// where the filter has let it through.
+/// The number of bits in a fingerprint. With ten million keys, one absent key in 100,000 collides with
+/// another's fingerprint, which matters only if it also passes the filter.
 pub(crate) const FINGERPRINT_BITS: u32 = 40;
 
 /// The role of an id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(crate) enum KeyKind {
-    /// The id of a transfer, or a burned one.
+    /// The id of a transfer, or a burned id.
     Id,
-    /// The id of the pending transfer that a record ends.
+    /// The id of the pending transfer that a record resolves.
     PendingId,
 }
 
-/// An id in a role.
+/// An id together with its role.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Key {
     kind: KeyKind,
@@ -30,7 +30,7 @@ fn fold(a: u64, b: u64) -> u64 {
 }
 
 impl Key {
-    /// The key of an id in a role.
+    /// Creates the key for an id in a role.
     #[inline]
     pub(crate) fn new(kind: KeyKind, id: TransferId) -> Self {
         let tag: u64 = match kind {
@@ -51,14 +51,14 @@ impl Key {
         self.id
     }
 
-    /// Its [`FINGERPRINT_BITS`] bits.
+    /// Returns the fingerprint, which has [`FINGERPRINT_BITS`] bits.
     #[inline]
     pub(crate) fn fingerprint(&self) -> u64 {
         self.fingerprint
     }
 }
 
-/// The smallest and the largest of the ids; zero is no id.
+/// Returns the minimum and maximum of the ids, ignoring zero.
 pub(crate) fn range(ids: &[TransferId]) -> Option<(TransferId, TransferId)> {
     let mut range: Option<(TransferId, TransferId)> = None;
     for id in ids.iter().filter(|id| !id.is_zero()) {

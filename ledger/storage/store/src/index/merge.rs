@@ -1,5 +1,5 @@
-//! Merging: eight neighbouring runs of one length become one. Which eight depends on the numbers only. Those that have
-//! to wait for it share a filter meanwhile.
+//! Merges eight adjacent runs of equal length into one. The grouping depends only on segment numbers. Runs
+//! awaiting a merge share a filter in the meantime.
 
 use super::filter::Filter;
 use super::run::{Entry, RunMetadata, Run, RunWriter};
@@ -7,17 +7,18 @@ use crate::segment::JournalError;
 use fen_book::CHUNK_RECORDS;
 use std::sync::Arc;
 
-/// How many runs become one.
+/// The number of runs merged into one.
 pub(crate) const FAN_IN: u32 = 8;
 
-/// The first eight neighbours that are due: all before segment `settled`.
+/// Returns the first group of eight runs that is ready to merge, with all segments before `settled`.
 pub(crate) fn next_merge_group(runs: &[Arc<Run>], settled: u32) -> Option<&[Arc<Run>]> {
     merge_groups(&runs[..runs.partition_point(|run| *run.segments().end() < settled)]).next()
 }
 
-/// Gives the first eight segments' runs that have none a filter for all eight: an id that none of them holds then costs one
-/// probe instead of eight. It is in memory only, and goes with the runs. Answers whether there were any. Where ids rise with time
-/// nobody would ask it, and there is none.
+/// Builds a shared filter for the first group of eight single-segment runs that lacks one, so that an absent
+/// id costs one probe instead of eight. The filter exists only in memory and is dropped with the runs.
+/// Returns whether there was such a group. Runs of time-ordered ids get no filter, since it would never be
+/// probed.
 pub(crate) fn share_filter(runs: &[Arc<Run>]) -> Result<bool, JournalError> {
     let needs_filter = |group: &&[Arc<Run>]| {
         group.iter().any(|run| run.length() == 1 && run.shared_filter().is_none())
@@ -38,8 +39,8 @@ pub(crate) fn share_filter(runs: &[Arc<Run>]) -> Result<bool, JournalError> {
     Ok(true)
 }
 
-/// Eight neighbours each, in order of their segments, that become one: of one length, beginning at a multiple of the length
-/// they will have.
+/// Iterates over the mergeable groups in segment order: eight adjacent runs of equal length that start at a
+/// multiple of their combined length.
 fn merge_groups(runs: &[Arc<Run>]) -> impl Iterator<Item = &[Arc<Run>]> {
     runs.windows(crate::segment::wide(FAN_IN)).filter(|window| {
         let length = window[0].length();
@@ -52,14 +53,14 @@ fn merge_groups(runs: &[Arc<Run>]) -> impl Iterator<Item = &[Arc<Run>]> {
     })
 }
 
-/// One run as it is read through, block by block.
+/// A sequential, block-by-block reader of one run.
 struct Reader<'a> {
     run: &'a Run,
-    /// The entries of the block at hand; record numbers are counted from the merged run's first.
+    /// The entries of the current block, with record numbers relative to the start of the merged run.
     entries: Vec<Entry>,
     row: usize,
     next_block: u32,
-    /// What the run's own record numbers are counted from, as seen from there.
+    /// The offset of this run's first record within the merged run.
     base: u64,
 }
 
@@ -72,7 +73,7 @@ impl<'a> Reader<'a> {
         Ok(reader)
     }
 
-    /// The lowest entry left, or `None` at the end.
+    /// Returns the smallest remaining entry, or `None` at the end.
     fn head(&self) -> Option<Entry> {
         self.entries.get(self.row).copied()
     }
@@ -82,7 +83,7 @@ impl<'a> Reader<'a> {
         if self.row < self.entries.len() { Ok(()) } else { self.read_block() }
     }
 
-    /// Reads the next block that has entries; there are none at hand behind the last.
+    /// Reads the next non-empty block. After the last block, `entries` is empty.
     fn read_block(&mut self) -> Result<(), JournalError> {
         let previous = self.entries.last().copied();
         self.entries.clear();
@@ -99,7 +100,7 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Which reader has the lowest entry, and the lowest that another one has.
+/// Returns the index of the reader with the smallest entry, and the smallest entry among the other readers.
 fn lowest(readers: &[Reader<'_>]) -> Option<(usize, Option<Entry>)> {
     let (mut first, mut second): (Option<(usize, Entry)>, Option<Entry>) = (None, None);
     for (index, reader) in readers.iter().enumerate() {
@@ -117,7 +118,7 @@ fn lowest(readers: &[Reader<'_>]) -> Option<(usize, Option<Entry>)> {
     first.map(|(index, _)| (index, second))
 }
 
-/// Reads the runs, which are neighbours in order, and hands the bytes of the merged one to `write`.
+/// Merges adjacent runs, given in order, and passes the bytes of the result to `write`.
 pub(crate) fn merge(
     runs: &[Arc<Run>],
     write: impl FnMut(&[u8]) -> Result<(), JournalError>,
@@ -127,7 +128,8 @@ pub(crate) fn merge(
     let mut writer = RunWriter::new(outline, write);
     let mut readers =
         runs.iter().map(|run| Reader::open(run, first)).collect::<Result<Vec<_>, JournalError>>()?;
-    // One reader gives all up to what another one has: whole runs where ids rise with time.
+    // Drain one reader up to the next reader's smallest entry. With time-ordered ids, this copies entire
+    // runs.
     while let Some((index, limit)) = lowest(&readers) {
         let reader = &mut readers[index];
         while let Some(head) = reader.head().filter(|head| limit.is_none_or(|limit| *head <= limit)) {

@@ -1,4 +1,4 @@
-//! A run: the sorted entries of some segments in one file.
+//! A run: one file with the sorted index entries of a range of segments.
 //!
 //! ```text
 //! header      magic, format, first segment                            16 bytes
@@ -8,7 +8,7 @@
 //! trailer     where the directory is, first segment, format, magic    40 bytes
 //! ```
 //!
-//! Every piece bears a crc32c over its place and bytes, as in a segment.
+//! As in a segment, every section has a crc32c over its position and bytes.
 
 use super::filter::{Filter, LINE_BYTES};
 use super::key::{Key, KeyKind};
@@ -22,32 +22,32 @@ use std::ops::{Range, RangeInclusive};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-/// The version of the format that this release writes, and the newest that it reads.
+/// The format version that this release writes, and the newest that it reads.
 const FORMAT: u32 = 1;
 const MAGIC: [u8; 8] = *b"FEN-RUNS";
 const HEADER_BYTES: u64 = 16;
 pub(super) const TRAILER_BYTES: usize = 40;
-/// Entries in a block.
+/// The number of entries per block.
 pub(crate) const BLOCK_ENTRIES: usize = 256;
-/// Full blocks are written together.
+/// The amount of completed blocks to buffer before writing.
 const WRITE_BYTES: usize = 1 << 20;
 
-/// The name of a run's file, as in `00000008-00000015.run`: its first and its last segment.
+/// Returns the file name of a run from its first and last segment, such as `00000008-00000015.run`.
 pub(crate) fn run_name(segments: &RangeInclusive<u32>) -> String {
     format!("{:08}-{:08}.run", segments.start(), segments.end())
 }
 
-/// The segments that a name stands for, or `None` where it is not a run's.
+/// Parses a run's file name into its segment range. Returns `None` for any other name.
 pub(crate) fn parse_run_name(name: &str) -> Option<RangeInclusive<u32>> {
     let (first, last) = name.strip_suffix(".run")?.split_once('-')?;
     let segments = first.parse().ok()?..=last.parse().ok()?;
     (run_name(&segments) == name && !segments.is_empty()).then_some(segments)
 }
 
-/// One entry: fingerprint, and record number counted from the run's first.
+/// An entry: a fingerprint and a record number relative to the run's first record.
 pub(crate) type Entry = (u64, u64);
 
-/// The spans of ids of a run, by role.
+/// The id ranges of a run, by role.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct Spans {
     of_ids: Option<Span<TransferId>>,
@@ -96,7 +96,7 @@ impl Spans {
     }
 }
 
-/// What is known of a run before its entries are written.
+/// The metadata of a run that is known before its entries are written.
 #[derive(Clone, Debug)]
 pub(crate) struct RunMetadata {
     pub(crate) segments: RangeInclusive<u32>,
@@ -105,7 +105,7 @@ pub(crate) struct RunMetadata {
 }
 
 impl RunMetadata {
-    /// The outline of several neighbours merged.
+    /// Returns the metadata for the merge of several adjacent runs.
     pub(crate) fn of(runs: &[Arc<Run>]) -> Option<Self> {
         let (first, last) = (runs.first()?, runs.last()?);
         let segments = *first.segments().start()..=*last.segments().end();
@@ -118,10 +118,10 @@ impl RunMetadata {
     }
 }
 
-/// Writes a run from entries that come in order.
+/// Writes a run from entries in sorted order.
 pub(crate) struct RunWriter<W> {
     metadata: RunMetadata,
-    /// Takes the next bytes of the file.
+    /// The sink for the file's bytes.
     write: W,
     buffer: Vec<u8>,
     written: u64,
@@ -158,7 +158,7 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         Ok(())
     }
 
-    /// Adds the next entry; none is below the one before.
+    /// Adds the next entry, which must not be smaller than the previous one.
     pub(crate) fn add(&mut self, entry: Entry) -> Result<(), E> {
         self.filter.insert(entry.0);
         self.pending_entries.push(entry);
@@ -179,7 +179,7 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
         if self.buffer.len() >= WRITE_BYTES { self.flush() } else { Ok(()) }
     }
 
-    /// Writes what is left: the last block, filter, directory and trailer.
+    /// Writes the last block, the filter, the directory and the trailer.
     pub(crate) fn finish(mut self) -> Result<(), E> {
         self.write_block()?;
         self.flush()?;
@@ -209,7 +209,7 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
     }
 }
 
-/// Gathers the entries of one segment's records, for its run.
+/// Collects the entries of one segment's records to build its run.
 pub(crate) struct SegmentEntries {
     segment: u32,
     entries: Vec<u64>,
@@ -231,7 +231,7 @@ impl SegmentEntries {
         }
     }
 
-    /// The run as bytes.
+    /// Encodes the run.
     pub(crate) fn encode(mut self) -> Vec<u8> {
         self.entries.sort_unstable();
         let entries = u64::from(narrow(self.entries.len()));
@@ -249,19 +249,19 @@ impl SegmentEntries {
     }
 }
 
-/// Bits of a position in a chunk.
+/// The number of bits in a position within a chunk.
 const POSITION_BITS: u32 = 16;
 
 const _: () = assert!(CHUNK_RECORDS == 1 << POSITION_BITS, "a position in a chunk has 16 bits");
 
-/// An open run: its directory in memory, its filter once it has been needed, its entries on disk.
+/// An open run. Its directory is in memory, its filter is loaded on first use, and its entries stay on disk.
 pub(crate) struct Run {
     file: Arc<dyn File>,
     path: PathBuf,
     metadata: RunMetadata,
     first_fingerprints: Vec<u64>,
     pub(super) block_ends: Vec<u64>,
-    /// Where the filter is; its length is a multiple of a line, and a checksum.
+    /// The byte range of the filter: a whole number of lines plus a checksum.
     pub(super) filter_range: Range<u64>,
     filter: OnceLock<Filter>,
     shared: OnceLock<Arc<Filter>>,
@@ -275,12 +275,12 @@ impl std::fmt::Debug for Run {
 }
 
 impl Run {
-    /// The number of the first record that it covers.
+    /// Returns the number of the first record that the run covers.
     pub(crate) fn first(&self) -> RecordNumber {
         RecordNumber::new(u64::from(*self.metadata.segments.start()) * CHUNK_RECORDS as u64)
     }
 
-    /// Opens a run: reads and checks trailer and directory.
+    /// Opens a run, reading and validating its trailer and directory.
     pub(crate) fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, JournalError> {
         let size = file.size().map_err(|source| JournalError::disk(path, "asking for its size", source))?;
         let source = SectionFile { file: &*file, path, number: 0 };
@@ -312,22 +312,22 @@ impl Run {
         })
     }
 
-    /// Which segments it covers.
+    /// Returns the segments that the run covers.
     pub(crate) fn segments(&self) -> &RangeInclusive<u32> {
         &self.metadata.segments
     }
 
-    /// How many segments it covers.
+    /// Returns the number of segments that the run covers.
     pub(crate) fn length(&self) -> u32 {
         self.metadata.segments.end() - self.metadata.segments.start() + 1
     }
 
-    /// Where its file is.
+    /// Returns the path of the run's file.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
-    /// How many entries it has.
+    /// Returns the number of entries.
     pub(crate) fn entries(&self) -> u64 {
         self.metadata.entries
     }
@@ -343,24 +343,24 @@ impl Run {
         }
     }
 
-    /// Whether some id between the two may be here in that role.
+    /// Returns whether the run may contain an id in this range and role.
     pub(crate) fn intersects(&self, kind: KeyKind, lowest: TransferId, highest: TransferId) -> bool {
         self.span(kind).is_some_and(|span| span.min <= highest && span.max >= lowest)
     }
 
-    /// Whether some id may be here and in the other run in one role.
+    /// Returns whether the id ranges of the two runs overlap in either role.
     pub(super) fn overlaps(&self, other: &Self) -> bool {
         let intersects = |kind| self.span(kind).is_some_and(|span| other.intersects(kind, span.min, span.max));
         intersects(KeyKind::Id) || intersects(KeyKind::PendingId)
     }
 
-    /// Reads everything: all blocks and the filter.
+    /// Reads and verifies all blocks and the filter.
     pub(crate) fn verify(&self) -> Result<(), JournalError> {
         (0..self.block_count()).try_for_each(|number| self.block(number).map(drop))?;
         self.filter().map(drop)
     }
 
-    /// Whether the key lies between the smallest and the largest of its kind.
+    /// Returns whether the key is within the run's id range for its role.
     #[inline]
     pub(crate) fn may_contain(&self, key: Key) -> bool {
         self.span(key.kind()).is_some_and(|span| span.contains(key.id()))
@@ -370,7 +370,7 @@ impl Run {
         SectionFile { file: &*self.file, path: &self.path, number: *self.metadata.segments.start() }
     }
 
-    /// The filter, loaded now if this is the first time.
+    /// Returns the filter, loading it on first use.
     pub(crate) fn filter(&self) -> Result<&Filter, JournalError> {
         if let Some(filter) = self.filter.get() {
             return Ok(filter);
@@ -387,17 +387,17 @@ impl Run {
         self.filter.get().ok_or_else(error)
     }
 
-    /// The filter that it shares with its neighbours, if there is one: what that one lacks none of them holds.
+    /// Returns the filter shared with adjacent runs, if any. A key that fails it is in none of them.
     pub(crate) fn shared_filter(&self) -> Option<&Arc<Filter>> {
         self.shared.get()
     }
 
-    /// Gives it a filter that holds its keys and its neighbours'. The first one stays.
+    /// Sets a filter that covers this run and its neighbours. Has no effect if one is already set.
     pub(super) fn set_shared_filter(&self, filter: &Arc<Filter>) {
         let _already_set = self.shared.set(Arc::clone(filter));
     }
 
-    /// The entries of a block.
+    /// Reads a block of entries.
     pub(crate) fn block(&self, number: u32) -> Result<RunBlock, JournalError> {
         let section = Section::Block(number);
         let index = wide(number);
@@ -413,17 +413,17 @@ impl Run {
         Ok(RunBlock { body, columns, count })
     }
 
-    /// The fault of a file whose segments are not those in its name.
+    /// Returns the error for a file whose segments do not match its name.
     pub(crate) fn name_mismatch_error(&self) -> JournalError {
         self.source().corrupt(Section::Frame, 0, "its segments are not those in its name")
     }
 
-    /// The fault of a block whose entries fall.
+    /// Returns the error for a block whose entries are not sorted.
     pub(crate) fn out_of_order_error(&self, number: u32) -> JournalError {
         self.source().corrupt(Section::Block(number), 0, "its entries are out of order")
     }
 
-    /// Every record number that stands under the key's fingerprint.
+    /// Calls the callback with every record number stored under the key's fingerprint.
     pub(crate) fn candidates(
         &self,
         key: Key,
@@ -431,7 +431,8 @@ impl Run {
     ) -> Result<(), JournalError> {
         let target = key.fingerprint();
         let base = first_record(*self.metadata.segments.start()).get();
-        // Equal fingerprints may begin at the end of the block before the first that begins with them.
+        // Matching entries may start at the end of the block before the first one that begins with this
+        // fingerprint.
         let begin = self.first_fingerprints.partition_point(|first| *first < target).saturating_sub(1);
         for index in begin..self.first_fingerprints.len() {
             if self.first_fingerprints[index] > target {
@@ -450,7 +451,7 @@ impl Run {
     }
 }
 
-/// A block of entries read back.
+/// A block of entries read from disk.
 pub(crate) struct RunBlock {
     body: crate::segment::SectionBody,
     columns: Columns<2>,
@@ -468,7 +469,7 @@ impl RunBlock {
         (self.columns.get(bytes, 0, row), self.columns.get(bytes, 1, row))
     }
 
-    /// Adds all entries, with `base` on top of each record number.
+    /// Appends all entries, adding `base` to each record number.
     pub(super) fn read_all(&self, base: u64, entries: &mut Vec<Entry>) {
         let (mut fingerprints, mut numbers) = ([0; BLOCK_ENTRIES], [0; BLOCK_ENTRIES]);
         let (fingerprints, numbers) = (&mut fingerprints[..self.count], &mut numbers[..self.count]);
@@ -478,7 +479,7 @@ impl RunBlock {
         entries.extend(rows.map(|(fingerprint, number)| (*fingerprint, number.saturating_add(base))));
     }
 
-    /// The first row that is not below.
+    /// Returns the first row whose fingerprint is at least the given one.
     fn lower_bound(&self, target: u64) -> usize {
         let (mut low, mut high) = (0, self.count);
         while low < high {
@@ -502,7 +503,7 @@ fn parse_directory(
     let last = u32::try_from(cursor.varint()?).map_err(|_| begin)?;
     let entries = cursor.varint()?;
     let spans = Spans::decode(cursor)?;
-    // Two entries a record at most.
+    // A record has at most two entries.
     let records = u64::from(last.checked_sub(first).ok_or(begin)?).saturating_add(1) << 16;
     if entries > 2 * records {
         return Err(begin);
@@ -518,7 +519,7 @@ fn parse_directory(
     Ok((RunMetadata { segments: first..=last, entries, spans }, block_ends, first_fingerprints))
 }
 
-/// Where the directory is, and the first segment.
+/// Reads the trailer and returns the directory's byte range and the first segment.
 fn read_trailer(source_file: &SectionFile<'_>, size: u64) -> Result<(Range<u64>, u32), JournalError> {
     let Some(offset) = size.checked_sub(u64::from(narrow(TRAILER_BYTES))) else {
         return Err(source_file.corrupt(Section::Frame, 0, "the file is too short for an index run"));

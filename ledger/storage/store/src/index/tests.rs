@@ -1,4 +1,4 @@
-//! Runs and their merging, over entries made from a seed.
+//! Tests index runs and their merging, with entries generated from a seed.
 
 use super::*;
 use crate::disk::{Disk, MemoryDisk};
@@ -8,7 +8,7 @@ use std::path::Path;
 
 const KEYS: u32 = 3_000;
 
-/// Ids of segment `segment`, all different.
+/// Generates a unique id for a position in `segment`.
 fn id(segment: u32, position: u32) -> TransferId {
     let number = u128::from(segment) << 32 | u128::from(position);
     TransferId::new((number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835))
@@ -23,7 +23,7 @@ fn write_run(disk: &MemoryDisk, name: &str, bytes: &[u8]) -> Arc<Run> {
 fn encoded(segment: u32) -> Vec<u8> {
     let mut entries = SegmentEntries::of(segment);
     for position in 0..KEYS {
-        // Every third record ends the pending transfer two before it.
+        // Every third record resolves the pending transfer two positions earlier.
         let pending_id = if position % 3 == 2 { id(segment, position - 2) } else { TransferId::ZERO };
         entries.add(position, id(segment, position), pending_id);
     }
@@ -97,7 +97,7 @@ fn shared_filter_does_not_change_results() {
         check(&runs, 0..17);
     }
     assert!(!share_filter(&runs).unwrap());
-    // One of them was made again: it gets another, and the rest keep theirs.
+    // One run was rebuilt. It gets a new filter, and the others keep theirs.
     let mut repaired = runs.clone();
     repaired[3] = segment_run(&MemoryDisk::new(), 3);
     check(&repaired, 0..17);
@@ -166,7 +166,7 @@ fn forged_sections_never_cause_a_panic() {
         let (section, range) = &targets[round % targets.len()];
         let mut body = good[range.start..range.end - 4].to_vec();
         for _ in 0..=bank.random() % 3 {
-            // The first bytes of a piece say most.
+            // The first bytes of a section have the most effect on parsing.
             let offset_limit = if bank.random().is_multiple_of(2) { 16 } else { body.len() };
             let at = to_usize(bank.random() % u64::try_from(offset_limit).unwrap());
             body[at] = bank.random().to_le_bytes()[0];

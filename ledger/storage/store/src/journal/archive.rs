@@ -1,27 +1,29 @@
-//! Old segments move to the folder `archive` (a mount or a link elsewhere) and are read there as before.
+//! Moves old segments to the subdirectory `archive`, which may be a mount or a link. They are read from there
+//! as before.
 //!
-//! The bytes are held against their name, copied under another name, synced, renamed, and only then removed here; the
-//! order makes every moment safe to be interrupted at. Index and roots stay: a look-up by id still knows where to read.
+//! The bytes are verified against the hash in the name, copied under a temporary name, synced and renamed.
+//! Only then is the original removed, so the move is safe to interrupt at any point. The index and roots stay
+//! in place, so lookups by id still find the segment.
 //!
-//! **Invariants.** Nothing is rewritten: the file in the archive has the bytes and the name that it had here. A damaged
-//! segment is not moved: here it can still be compared and repaired.
+//! **Invariants.** Nothing is rewritten: the archived file has the same bytes and name. A corrupt segment is
+//! not moved, because it can still be compared and repaired in place.
 
 use super::{Journal, JournalError, locked};
 use fen_book::Timestamp;
 
-/// What became of a segment that should move.
+/// The result of archiving a segment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ArchiveOutcome {
-    /// It was moved.
+    /// The segment was moved.
     Moved,
-    /// It was there.
+    /// The segment was already in the archive.
     AlreadyArchived,
-    /// It has records that are not old enough.
+    /// The segment has records that are too recent.
     TooNew,
 }
 
 impl Journal {
-    /// Moves a segment to the archive, if all of its records bear stamps below `before`.
+    /// Moves a segment to the archive if all its records have timestamps before `before`.
     pub fn archive_segment(&self, number: u32, before: Timestamp) -> Result<ArchiveOutcome, JournalError> {
         let _guard = locked(&self.sealing);
         let view = self.view();
@@ -33,7 +35,8 @@ impl Journal {
         if !is_local && is_archived {
             return Ok(ArchiveOutcome::AlreadyArchived);
         }
-        // Where a crash left it in both places, the copy is written again: it may have rotted since.
+        // If a crash left the segment in both locations, rewrite the copy, because it may have become corrupt
+        // since.
         let bytes = self.segment_in(&view, number)?.read_all(&meta.hash)?;
         self.files.move_to_archive(number, &meta.hash, &bytes)?;
         self.open.evict(number);

@@ -1,10 +1,11 @@
-//! How a row of a block moves the balances of one of its accounts.
+//! Applies a block row to the balances of one of its accounts.
 
 use crate::segment::Block;
 use fen_book::movement::{AccountSide, Movement};
 use fen_book::{Amount, Balances, TransferFlags};
 
-/// The side of the account with that reference in a row, or `None` where the row is not its.
+/// Returns the side on which the account with this reference appears in a row, or `None` if it does not
+/// appear.
 pub(super) fn side_of(block: &Block, row: usize, reference: u32) -> Option<AccountSide> {
     let [debit, credit] = block.references(row);
     if debit == reference {
@@ -24,12 +25,12 @@ fn movement(block: &Block, row: usize) -> Movement {
     Movement::of(flags, amount, reserved)
 }
 
-/// Moves the balances of the account on that side of a row. Forged bytes may say anything: then balances wrap.
+/// Applies a row to the balances of the account on `side`. Forged data can cause the balances to wrap around.
 pub(super) fn post(balances: &mut Balances, block: &Block, row: usize, side: AccountSide) {
     let _is_consistent = movement(block, row).post(balances, side);
 }
 
-/// The reverse of [`post`]: what the balances were before that row.
+/// The inverse of [`post`]: restores the balances from before the row.
 pub(super) fn undo(balances: &mut Balances, block: &Block, row: usize, side: AccountSide) {
     let _is_consistent = movement(block, row).take_back(balances, side);
 }

@@ -1,17 +1,20 @@
-//! The entries of one account: from segment to segment along the chain of opening balances, and within one by its blocks.
+//! Iterates over one account's entries: across segments along the chain of opening balances, and within a
+//! segment by block.
 //!
-//! Newest first, the chain is followed as far as it is asked for, and balances are taken back from entry to entry:
-//! an opening balance is what the account had after its last entry before. Oldest first, the segments are
-//! tried one after the other while they know the account; when [`TRIES_MAX`] in a row do not, the chain is followed
-//! to this point and walked backwards. Either way a walk may begin anywhere: what lies between the newest segment
-//! and the first that is asked for is not read where the account is in most segments, and only its own segments
-//! are where it is in few.
+//! Newest first, the iterator follows the chain as far as requested and undoes each entry to get the earlier
+//! balances. An opening balance is the account's balance after its previous entry. Oldest first, it probes
+//! consecutive segments while they contain the account. After [`PROBES_MAX`] consecutive misses, it follows
+//! the chain down to that point and traverses it in reverse. Either direction can start anywhere. For an
+//! account that is in most segments, nothing between the newest segment and the first requested one is read.
+//! For an account that is in few, only its own segments are read.
 //!
-//! As an opening balance says what the account had before its segment, segments can be read beside each other. Where one gave so few
-//! entries that a page needs many more, the next ones are read by [`READERS`] threads.
+//! Because an opening balance gives the account's balance before its segment, segments can be read in
+//! parallel. If one segment yields so few entries that a page needs many more segments, the next ones are
+//! read by [`READERS`] threads.
 //!
-//! **Invariants.** A page costs what it tells, whatever stands before and behind it. A damaged piece is named and
-//! hides no more than it must: the walk goes on where the balances are known again.
+//! **Invariants.** The cost of a page depends on its content, not on the history before or after it. A
+//! corrupt section is reported and hides as little as possible: iteration resumes where the balances are
+//! known again.
 
 mod context;
 mod visit;
@@ -26,47 +29,48 @@ use visit::{Entry, Visit, balances_before, post_all};
 
 pub(super) use visit::is_transfer;
 
-/// So many threads read for one page.
+/// Number of reader threads per page.
 const READERS: usize = 4;
 
-/// Fewer segments than these are not worth threads.
+/// Minimum number of segments that justifies reading in parallel.
 const PARALLEL_SEGMENTS_MIN: usize = 8;
 
-/// More are not read ahead of what was told.
+/// Maximum number of segments read ahead.
 const PARALLEL_SEGMENTS_MAX: usize = 64;
 
-/// Where the walk goes next.
+/// The strategy for finding the next segment.
 enum Route {
-    /// Newest first, not begun: from the newest segment asked for.
+    /// Newest first, not started yet: begin at the newest requested segment.
     Start,
-    /// Newest first: along the chain from this segment.
+    /// Newest first: follow the chain from this segment.
     Chain(Option<u32>),
-    /// Oldest first: this segment, after so many in a row that do not know the account.
+    /// Oldest first: probe this segment, after the given number of consecutive misses.
     Probe(u32, u32),
-    /// Oldest first: through these, the next one last.
+    /// Oldest first: visit these segments. The next one is last.
     Collected(Vec<Result<u32, JournalError>>),
 }
 
-/// What an account's entries are asked by.
+/// A query for an account's entries.
 #[derive(Clone, Debug)]
 pub struct EntriesQuery {
-    /// The account is known by its slot; the filter's `account_id` is not looked at.
+    /// The account's slot. The filter's `account_id` is ignored.
     pub slot: AccountSlot,
-    /// The last sealed chunk that touches the account (`None`: no sealed one does); a later one only costs time.
+    /// The last sealed chunk that touches the account, or `None` if there is none. A later chunk also works
+    /// but is slower.
     pub newest_chunk: Option<u32>,
-    /// Which of its transfers, in which order, how many.
+    /// The selection, order and limit of transfers.
     pub filter: AccountFilter,
-    /// The records to look among.
+    /// The range of records to search.
     pub numbers: Range<RecordNumber>,
-    /// What the account had after its last sealed entry, where that is known: should a piece be damaged, the
-    /// balances behind it are counted from there.
+    /// The account's balances after its last sealed entry, if known. If a section is corrupt, the balances
+    /// after it are calculated backwards from these.
     pub closing: Option<Balances>,
-    /// So many are likely to be taken: history is not read ahead for more.
+    /// The number of entries that the caller is likely to consume. Limits read-ahead.
     pub expected_count: u32,
 }
 
 impl EntriesQuery {
-    /// Those of all records.
+    /// Creates a query over all records.
     pub(super) fn all(slot: AccountSlot, newest_chunk: Option<u32>, filter: &AccountFilter) -> Self {
         let numbers = RecordNumber::ZERO..RecordNumber::MAX;
         Self { slot, newest_chunk, filter: *filter, numbers, closing: None, expected_count: filter.limit }
@@ -78,13 +82,13 @@ struct Walk<'a> {
     remaining: u32,
     expected_count: u32,
     route: Route,
-    /// The segments that were come to, the next one first, or what is to be told in the place of one.
+    /// The segments reached so far, next one first, or the error to return in place of one.
     visits: VecDeque<Result<Visit, JournalError>>,
-    /// Entries that the first of them has told.
+    /// Entries returned from the current segment.
     returned: u32,
-    /// Entries that the one before it told; before there was one, more than anybody asks for.
+    /// Entries returned from the previous segment. Initially larger than any request.
     previous_yield: u32,
-    /// Newest first, what the account had before the segment that was come to last.
+    /// Newest first: the account's balances before the most recently reached segment.
     carried_balances: Option<Balances>,
 }
 
@@ -97,7 +101,7 @@ impl<'a> Walk<'a> {
         Self { context, remaining, expected_count, route, visits: VecDeque::new(), returned: 0, previous_yield: u32::MAX, carried_balances: None }
     }
 
-    /// The next segment to visit, or a fault in its place.
+    /// Returns the next segment to visit, or the error in its place.
     fn next_segment(&mut self) -> Option<SegmentHit> {
         loop {
             match &mut self.route {
@@ -138,7 +142,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Comes to the next segment; `false` where there is none.
+    /// Queues the next segment. Returns `false` if there is none.
     fn queue_next_segment(&mut self) -> bool {
         let Some(hit) = self.next_segment() else { return false };
         let visit = match hit {
@@ -152,7 +156,7 @@ impl<'a> Walk<'a> {
         true
     }
 
-    /// Comes to the next segments: as many as the page is likely to need.
+    /// Queues as many segments as the page is likely to need.
     fn queue_needed_segments(&mut self) -> bool {
         let needed = usize::try_from(self.remaining.min(self.expected_count) / self.previous_yield.max(1))
             .unwrap_or(usize::MAX)
@@ -173,8 +177,8 @@ impl<'a> Walk<'a> {
 }
 
 impl Journal {
-    /// What an account had before a sealed record: after its last entry among those with a smaller number. Nothing
-    /// where it has none. `newest_chunk` as in [`EntriesAsked`].
+    /// Returns an account's balances before a sealed record, that is, after its last entry with a smaller
+    /// number. Zero if it has no such entry. `newest_chunk` is as in [`EntriesQuery`].
     pub fn balances_before(
         &self,
         slot: AccountSlot,
@@ -239,7 +243,7 @@ impl Iterator for Walk<'_> {
     }
 }
 
-/// See [`Journal::account_transfers`]. After a fault it goes on with what lies behind the damaged piece.
+/// See [`Journal::account_transfers`]. After an error, iteration continues after the corrupt section.
 pub struct AccountTransfers<'a> {
     walk: Walk<'a>,
 }
@@ -258,7 +262,7 @@ impl Iterator for AccountTransfers<'_> {
     }
 }
 
-/// See [`Journal::account_balances`]. After a fault it goes on where the balances are known again.
+/// See [`Journal::account_balances`]. After an error, iteration continues where the balances are known again.
 pub struct AccountBalances<'a> {
     walk: Walk<'a>,
 }

@@ -1,4 +1,5 @@
-//! The files of the journal: written whole under another name, then renamed; opened when needed.
+//! The journal's files. Each is written in full under a temporary name and then renamed, and is opened on
+//! demand.
 
 use super::{JournalError, SegmentMeta, locked};
 use crate::background::WRITE_CHUNK_BYTES;
@@ -11,24 +12,24 @@ use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-/// How many segments are held open; beyond, the one that was not used for longest is closed.
+/// Maximum number of open segments. Beyond that, the least recently used one is closed.
 pub const OPEN_SEGMENTS_MAX: usize = 256;
 
-/// Ends the name of a file that is being written.
+/// The suffix of a file that is still being written.
 const TEMP_SUFFIX: &str = ".draft";
-/// The folder of segments that were moved away.
+/// The subdirectory for archived segments.
 const ARCHIVE: &str = "archive";
 
-/// The directory of the journal.
+/// The journal's directory.
 pub(super) struct Files {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
 }
 
-/// What lies in the directory.
+/// The contents of the directory.
 pub(super) struct Listing {
     segments: BTreeMap<u32, Vec<(SegmentHash, PathBuf)>>,
-    /// None inside another's range, by rising first segment.
+    /// The runs in order of first segment. None is contained in another's range.
     pub(super) runs: Vec<RangeInclusive<u32>>,
 }
 
@@ -47,7 +48,7 @@ impl Files {
         }
     }
 
-    /// Removes drafts and runs that a longer one has replaced; answers what is left.
+    /// Removes temporary files and runs that a longer run has replaced. Returns the remaining files.
     pub(super) fn clean(&self) -> Result<Listing, JournalError> {
         let mut listing = Listing { segments: BTreeMap::new(), runs: Vec::new() };
         for directory in [self.directory.clone(), self.directory.join(ARCHIVE)] {
@@ -62,7 +63,7 @@ impl Files {
                 }
             }
         }
-        // The longest first, so that what lies inside another comes after it.
+        // Sort longest first, so that a contained run comes after the run that contains it.
         listing.runs.sort_by_key(|run| (*run.start(), std::cmp::Reverse(*run.end())));
         let mut retained: Vec<RangeInclusive<u32>> = Vec::new();
         for run in std::mem::take(&mut listing.runs) {
@@ -86,7 +87,7 @@ impl Files {
         self.disk.remove(path).map_err(|source| JournalError::disk(path, "removing", source))
     }
 
-    /// All of a file of this directory, or `None` where there is none.
+    /// Reads a whole file from this directory. Returns `None` if it does not exist.
     pub(super) fn read(&self, name: &str) -> Result<Option<Vec<u8>>, JournalError> {
         let path = self.directory.join(name);
         let error = |source| JournalError::disk(&path, "reading", source);
@@ -100,7 +101,8 @@ impl Files {
         Ok(Some(bytes))
     }
 
-    /// Writes a file through `fill`, which hands over its bytes in order; durable and in its place on return.
+    /// Writes a file from the bytes that `fill` supplies in order. On return, it is durable under its final
+    /// name.
     pub(super) fn write(
         &self,
         name: &str,
@@ -130,7 +132,7 @@ impl Files {
             Ok(())
         });
         if let Err(cause) = filled.and_then(|()| file.sync().map_err(error("syncing"))) {
-            // On a full disk the draft would only be in the way; opening removes it in any case.
+            // On a full disk the temporary file only wastes space. Opening the journal removes it anyway.
             let _best_effort = self.disk.remove(&temp_path);
             return Err(cause);
         }
@@ -139,7 +141,7 @@ impl Files {
         Ok(path)
     }
 
-    /// Copies a segment into the archive, durable on return, and then removes it here.
+    /// Durably copies a segment to the archive, then removes the original.
     pub(super) fn move_to_archive(
         &self,
         number: u32,
@@ -155,7 +157,7 @@ impl Files {
         self.remove_segment(&name)
     }
 
-    /// Whether a segment's file is in this directory, and whether it is in the archive.
+    /// Returns whether a segment's file is in this directory, and whether it is in the archive.
     pub(super) fn locations_of(&self, number: u32, hash: &SegmentHash) -> Result<(bool, bool), JournalError> {
         let name = file_name(number, hash);
         let is_in = |directory: &Path| {
@@ -212,7 +214,7 @@ impl Files {
         Ok(Arc::new(run))
     }
 
-    /// Opens a segment where it is: in the directory or in the archive.
+    /// Opens a segment from the directory or the archive.
     pub(super) fn open_segment(&self, number: u32, hash: &SegmentHash) -> Result<Arc<Segment>, JournalError> {
         let name = file_name(number, hash);
         let candidates = [self.directory.join(&name), self.directory.join(ARCHIVE).join(&name)];
@@ -236,13 +238,13 @@ impl Files {
 impl Listing {
     fn add_segment(&mut self, number: u32, hash: SegmentHash, path: PathBuf) {
         let copies = self.segments.entry(number).or_default();
-        // The same file may lie in both places while it is being moved.
+        // The same file may be in both locations while it is being moved.
         if copies.iter().all(|(segment_meta, _)| *segment_meta != hash) {
             copies.push((hash, path));
         }
     }
 
-    /// Every segment up to the last that a file or a run speaks of.
+    /// Returns every segment up to the last one that a file or a run refers to.
     pub(super) fn segments(&self, files: &Files) -> Vec<Result<Arc<SegmentMeta>, JournalError>> {
         let last_segment = self.segments.last_key_value().map(|(number, _)| *number);
         let last = last_segment.max(self.runs.last().map(|run| *run.end()));
@@ -264,7 +266,7 @@ impl Listing {
     }
 }
 
-/// The open segments.
+/// The cache of open segments.
 #[derive(Default)]
 pub(super) struct OpenSegments {
     cache: Mutex<SegmentCache>,
@@ -272,14 +274,14 @@ pub(super) struct OpenSegments {
 
 #[derive(Default)]
 struct SegmentCache {
-    /// Counts askings.
+    /// The access counter.
     uses: u64,
-    /// Each with the count when it was last asked for.
+    /// Each segment with the counter value of its last access.
     segments: BTreeMap<u32, (u64, Arc<Segment>)>,
 }
 
 impl OpenSegments {
-    /// The segment of that number, opened by `open` if it is not.
+    /// Returns the segment with this number, calling `open` if it is not cached.
     pub(super) fn get(
         &self,
         number: u32,

@@ -1,7 +1,7 @@
-//! Questions that are not about one account: transfers that pass a filter, and all records in order.
+//! Queries that are not specific to one account: transfers that match a filter, and all records in order.
 //!
-//! A query passes by the segments and blocks that cannot answer it (their zones and columns say so) and decodes of
-//! the others only what the filter names, until a record passes.
+//! A query skips segments and blocks whose zones and columns rule out a match. In the others, it decodes only
+//! the filtered columns until a record matches.
 
 use super::entries::is_transfer;
 use super::{FoundRecord, Journal, JournalError, SealedSnapshot, locate_record};
@@ -14,14 +14,14 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
-/// See [`Journal::query_transfers`]. After a fault it goes on with what lies behind the damaged piece.
+/// See [`Journal::query_transfers`]. After an error, iteration continues after the corrupt section.
 pub struct QueryTransfers<'a> {
     journal: &'a Journal,
     view: Arc<SealedSnapshot>,
     filter: QueryFilter,
     numbers: Range<RecordNumber>,
     remaining: u32,
-    /// The blocks still to come, counted over all segments.
+    /// The remaining blocks, numbered across all segments.
     blocks: Range<u64>,
     reader: Option<SegmentReader>,
     ready: VecDeque<FoundRecord>,
@@ -47,7 +47,7 @@ impl<'a> QueryTransfers<'a> {
         }
     }
 
-    /// The next block that may answer: its segment and its number there.
+    /// Returns the next block that may match, as its segment and its number within that segment.
     fn next_block(&mut self) -> Option<(u32, u32)> {
         let segment_blocks = u64::from(narrow(BLOCKS));
         loop {
@@ -62,7 +62,7 @@ impl<'a> QueryTransfers<'a> {
         }
     }
 
-    /// On to the next segment.
+    /// Skips the rest of a segment.
     fn skip_segment(&mut self, segment: u32) {
         let first = u64::from(segment) * u64::from(narrow(BLOCKS));
         let end = first + u64::from(narrow(BLOCKS));
@@ -113,7 +113,7 @@ impl<'a> QueryTransfers<'a> {
     }
 }
 
-/// The columns that a filter names, with the values it asks for.
+/// Returns the columns that a filter constrains, with their required values.
 fn filtered_columns(filter: &QueryFilter) -> impl Iterator<Item = (usize, u64)> {
     let wide_field = [
         (field::USER_DATA_128, low_half(filter.user_data_128)),
@@ -165,8 +165,8 @@ impl Iterator for QueryTransfers<'_> {
     }
 }
 
-/// See [`Journal::records`]; from the other end, newest first. After a fault it goes on with the next block, or the
-/// next segment where the whole one is out of reach.
+/// See [`Journal::records`]. Iterate in reverse for newest first. After an error, iteration continues with
+/// the next block, or with the next segment if the whole segment is unavailable.
 pub struct Records<'a> {
     journal: &'a Journal,
     view: Arc<SealedSnapshot>,
@@ -182,14 +182,14 @@ impl<'a> Records<'a> {
         Self { journal, view, next: from.get().min(end), end, reader: None }
     }
 
-    /// Those below a number only.
+    /// Limits the iteration to records below a number.
     #[must_use]
     pub fn below(mut self, end: RecordNumber) -> Self {
         self.end = self.end.min(end.get());
         self
     }
 
-    /// The record, or the fault with the range of numbers that it hides.
+    /// Returns the record, or the error with the range of record numbers that it affects.
     fn read(&mut self, number: u64) -> Result<FoundRecord, (JournalError, Range<u64>)> {
         let (segment, position) = locate_record(RecordNumber::new(number));
         let segment = u32::try_from(segment).unwrap_or(u32::MAX);
@@ -217,7 +217,7 @@ impl<'a> Records<'a> {
 }
 
 impl Journal {
-    /// The records with these numbers, in their order; neighbours share the reading of their block.
+    /// Returns the records with these numbers, in the given order. Adjacent records share one block read.
     pub fn records_at(
         &self,
         numbers: impl IntoIterator<Item = RecordNumber>,
@@ -226,8 +226,8 @@ impl Journal {
         numbers.into_iter().map(move |number| records.read(number.get()).map_err(|(error, _)| error))
     }
 
-    /// The external references of a segment's transfers (`user_data_128`, where it is not zero), each with its
-    /// position. Of a segment without any, nothing is read.
+    /// Returns the external references of a segment's transfers (non-zero `user_data_128`), each with its
+    /// position. A segment with no references is not read.
     pub fn references(&self, number: u32) -> Result<Vec<(u128, u32)>, JournalError> {
         let view = self.view();
         let fields = self.segment_meta(&view, number)?.zone.fields.as_ref();

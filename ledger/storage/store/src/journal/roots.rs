@@ -1,12 +1,14 @@
-//! The Merkle trees of segments' records: what proofs are made of (the crate `fen-proof` says how).
+//! Merkle trees over segments' records, from which proofs are built. See the `fen-proof` crate.
 //!
-//! A segment holds 65,536 records and begins at a multiple of that, so the hash over its records is a whole subtree
-//! of the tree over all records. It is worked out when a digest or a proof first asks for it, never while sealing:
-//! until someone signs a root, nobody outside could tell, and the path of transfers does not pay for it. Roots are
-//! kept in the file `roots` (68 bytes a segment), each beside the hash of the segment it was worked out from.
+//! A segment holds 65,536 records and starts at a multiple of that, so the hash of its records is a complete
+//! subtree of the tree over all records. It is computed when a digest or proof first needs it, never during
+//! sealing. That makes no externally visible difference until a root is signed, and keeps the cost off the
+//! transfer path. Roots are stored in the file `roots` (68 bytes per segment), each with the hash of the
+//! segment that it was computed from.
 //!
-//! **Invariants.** A segment's bytes are held against its name before its records are hashed. The file is never the
-//! only copy of anything: damaged, foreign or lost, it is made again. Tested in `journal/tests`, and by every proof.
+//! **Invariants.** A segment's bytes are verified against the hash in its name before its records are hashed.
+//! The file is only a cache, and is rebuilt if it is corrupt, foreign or lost. Tested in `journal/tests` and
+//! by every proof.
 
 use super::{Journal, JournalError, locked};
 use crate::segment::{BLOCK_RECORDS, SegmentReader, SegmentHash, block_of, narrow};
@@ -21,11 +23,11 @@ const MAGIC: [u8; 8] = *b"FENROOT1";
 const ENTRY_BYTES: usize = 4 + 32 + 32;
 const CHECKSUM_BYTES: usize = 4;
 
-/// The roots that are known.
+/// The cache of computed roots.
 #[derive(Default)]
 pub(super) struct Roots {
     is_loaded: bool,
-    /// Those in memory that the file does not have.
+    /// Whether memory has roots that the file lacks.
     is_dirty: bool,
     by_segment: BTreeMap<u32, (SegmentHash, TreeHash)>,
 }
@@ -43,7 +45,7 @@ impl Roots {
         bytes
     }
 
-    /// `None` where these are not the bytes that were written.
+    /// Decodes the file. Returns `None` if it is corrupt.
     fn from_bytes(bytes: &[u8]) -> Option<BTreeMap<u32, (SegmentHash, TreeHash)>> {
         let (body, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
         let entries = body.strip_prefix(&MAGIC)?;
@@ -61,7 +63,7 @@ impl Roots {
 }
 
 impl Journal {
-    /// All hashes over one segment's records.
+    /// Returns the full Merkle tree over one segment's records.
     pub fn record_tree(&self, number: u32) -> Result<PerfectTree, JournalError> {
         let view = self.view();
         let hash = self.segment_meta(&view, number)?.hash;
@@ -77,7 +79,7 @@ impl Journal {
         Ok(PerfectTree::new(leaves))
     }
 
-    /// The hash over one segment's records; worked out once for each segment.
+    /// Returns the Merkle root of one segment's records. It is computed once per segment.
     pub fn record_root(&self, number: u32) -> Result<TreeHash, JournalError> {
         let hash = self.segment_meta(&self.view(), number)?.hash;
         let mut roots = locked(&self.roots);
@@ -97,7 +99,7 @@ impl Journal {
         Ok(root)
     }
 
-    /// Writes down the roots that were worked out, so that the next asker need not.
+    /// Persists the computed roots, so that later callers need not recompute them.
     pub fn persist_record_roots(&self) -> Result<(), JournalError> {
         let mut roots = locked(&self.roots);
         if roots.is_dirty {
@@ -108,7 +110,7 @@ impl Journal {
         Ok(())
     }
 
-    /// Works every kept root out again from its records; answers what differs or cannot be read.
+    /// Recomputes every stored root from its records. Returns the mismatches and read errors.
     pub fn verify_record_roots(&self) -> Vec<JournalError> {
         let stored = match self.files.read(FILE) {
             Ok(bytes) => bytes.and_then(|bytes| Roots::from_bytes(&bytes)).unwrap_or_default(),
@@ -116,7 +118,7 @@ impl Journal {
         };
         let check = |(number, (hash, root)): (u32, (SegmentHash, TreeHash))| {
             let view = self.view();
-            // What is missing is told of by `damage`, for every segment alike.
+            // Missing segments are reported by `damage`, like all other segments.
             let Ok(meta) = self.segment_meta(&view, number) else { return None };
             match self.record_tree(number) {
                 Ok(tree) if meta.hash == hash && tree.root() == root => None,

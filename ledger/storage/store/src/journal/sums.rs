@@ -1,7 +1,8 @@
-//! Sums over a stretch of the sealed journal, and what accounts had at a moment of it.
+//! Totals over a range of the sealed journal, and account balances at a point in it.
 //!
-//! A sum takes whole segments from their directories and reads the blocks at the two ends. What accounts had before a
-//! record stands in the first opening balance of each behind it: only pages of those are read, and only until every account was met.
+//! A total takes complete segments from their directories and reads only the blocks at both ends. An
+//! account's balances before a record come from its first opening balance after that record. Only the pages
+//! of opening balances are read, and only until every account has been found.
 
 use super::balance::post;
 use super::{Journal, JournalError, locate_record};
@@ -10,7 +11,7 @@ use fen_book::movement::AccountSide;
 use fen_book::{AccountSlot, Balances, RecordNumber};
 use std::ops::Range;
 
-/// What accounts had at a moment, as far as what came behind it tells.
+/// Account balances at a point in time, as far as later records reveal them.
 #[derive(Clone, Default, Debug)]
 pub struct PastBalances {
     by_slot: Vec<Option<Balances>>,
@@ -18,17 +19,17 @@ pub struct PastBalances {
 }
 
 impl PastBalances {
-    /// What an account had; `None` where nothing that was looked at tells.
+    /// Returns an account's balances, or `None` if no scanned record reveals them.
     pub fn get(&self, slot: AccountSlot) -> Option<&Balances> {
         self.by_slot.get(wide(slot.get())).and_then(Option::as_ref)
     }
 
-    /// How many accounts were met.
+    /// Returns the number of accounts found.
     pub fn found_count(&self) -> usize {
         self.found_count
     }
 
-    /// Notes what an account had, unless an earlier record told.
+    /// Records an account's balances, unless an earlier record already provided them.
     pub fn insert_if_absent(&mut self, slot: AccountSlot, balances: Balances) {
         let index = wide(slot.get());
         if self.by_slot.len() <= index {
@@ -42,8 +43,9 @@ impl PastBalances {
 }
 
 impl Journal {
-    /// Calls `each` with the flows of the sealed transfers with these numbers, by ledger and code; one ledger and code
-    /// may come often. Answers what could not be read: the rest is told all the same.
+    /// Calls `each` with the flows of the sealed transfers in a range of record numbers, by ledger and code.
+    /// The same ledger and code may occur many times. Returns the read errors, and still reports everything
+    /// that is readable.
     pub fn flows(&self, numbers: &Range<RecordNumber>, mut each: impl FnMut(&CodeFlow)) -> Vec<JournalError> {
         let view = self.view();
         let mut errors = Vec::new();
@@ -70,8 +72,8 @@ impl Journal {
         errors
     }
 
-    /// Notes what accounts had before a record, by their first entry from it on in the sealed segments up to
-    /// `below`; ends early when `accounts` of them were met.
+    /// Collects accounts' balances before a record, from each account's first entry at or after it in the
+    /// sealed segments up to `below`. Stops early once `accounts` accounts have been found.
     pub fn collect_balances_before(
         &self,
         number: RecordNumber,
@@ -103,7 +105,7 @@ impl Journal {
     }
 }
 
-/// Posts the first rows of a block to all their accounts, which stand by reference.
+/// Applies the first rows of a block to all their accounts, which are indexed by reference.
 fn post_rows(block: &Block, rows: usize, touched: &mut [(AccountSlot, Balances)]) {
     for row in 0..rows {
         for (reference, side) in

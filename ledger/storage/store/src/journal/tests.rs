@@ -1,5 +1,5 @@
-//! The journal against the plain records: every question is answered as by looking through all of them. `crash` breaks
-//! the disk under it.
+//! Compares the journal with the plain records: every query must return the same as a full scan. `crash`
+//! injects disk faults.
 
 mod crash;
 
@@ -8,7 +8,7 @@ use crate::disk::MemoryDisk;
 use crate::segment::testing::{Bank, Ids};
 use fen_book::{Account, Amount, Balances, NO_SLOT, Timestamp, TransferFlags};
 
-/// A journal of some chunks, beside the chunks themselves.
+/// A test fixture: a journal and the chunks that were sealed into it.
 struct Fixture {
     disk: MemoryDisk,
     journal: Journal,
@@ -44,7 +44,7 @@ impl Fixture {
         })
     }
 
-    /// An account's entries with the balances after each, the plain way.
+    /// Naively calculates an account's entries with the balances after each.
     fn statement(&self, slot: u32) -> Vec<(FoundRecord, Balances)> {
         let mut account = Account::default();
         let mut reserved = std::collections::BTreeMap::new();
@@ -233,7 +233,7 @@ fn sealing_is_idempotent_and_must_be_in_order() {
     assert!(late.slots.iter().any(|slots| slots[0] == NO_SLOT));
 }
 
-/// What must hold after any crash: what was sealed is there, whole and found.
+/// Asserts the post-crash invariant: every sealed chunk is present, intact and indexed.
 fn check_after_crash(journal: &Journal, chunks: &[(Chunk, Vec<AccountId>)], sealed: u32) {
     assert!(journal.chunks() >= sealed, "what was sealed is still there");
     assert_eq!(journal.corruption().len(), 0, "{:?}", journal.corruption());
@@ -244,7 +244,7 @@ fn check_after_crash(journal: &Journal, chunks: &[(Chunk, Vec<AccountId>)], seal
     }
 }
 
-/// Flips a bit so far into the file whose name ends so.
+/// Flips a bit at a relative offset (in per mille) in the file with this suffix.
 fn flip(disk: &MemoryDisk, suffix: &str, permille: u64) {
     let names = disk.list(Path::new(DIRECTORY)).unwrap();
     let name = names.iter().find(|name| name.ends_with(suffix)).unwrap();
@@ -253,7 +253,7 @@ fn flip(disk: &MemoryDisk, suffix: &str, permille: u64) {
     disk.flip(&path, size * permille / 1_000, 3);
 }
 
-/// The names of the index runs.
+/// Returns the file names of the index runs.
 fn run_files(disk: &MemoryDisk) -> Vec<String> {
     let names = disk.list(Path::new(DIRECTORY)).unwrap();
     names.into_iter().filter(|name| name.contains(".run")).collect()
@@ -323,13 +323,13 @@ fn index_runs_are_rebuilt_from_segments() {
     let fixture = fixture(2, 40, Ids::Random);
     let ids: Vec<TransferId> = fixture.records().step_by(53).map(|(_, record, _)| record.id).collect();
     let expected = fixture.journal.find_transfers(&ids).unwrap();
-    // A run is gone: made again on opening.
+    // A missing run is rebuilt on open.
     fixture.disk.remove(&Path::new(DIRECTORY).join("00000000-00000000.run")).unwrap();
     assert_eq!(open(&fixture.disk).find_transfers(&ids).unwrap(), expected);
-    // Its directory is damaged: the same.
+    // So is a run whose directory is corrupt.
     flip(&fixture.disk, "00000001-00000001.run", 999);
     assert_eq!(open(&fixture.disk).find_transfers(&ids).unwrap(), expected);
-    // A block is damaged: a read that needs it has it made again, and so does a check.
+    // A run with a corrupt block is rebuilt by a read that needs the block, and also by a repair.
     flip(&fixture.disk, "00000000-00000000.run", 300);
     let journal = open(&fixture.disk);
     assert_eq!(journal.find_transfers(&ids).unwrap(), expected);
@@ -401,7 +401,7 @@ fn lost_segment_is_restored_by_sealing_or_from_a_replica() {
         check_after_crash(&journal, &fixture.chunks, 3);
         check_after_crash(&open(&fixture.disk), &fixture.chunks, 3);
     }
-    // A replica that lags takes the next segment as it is.
+    // A lagging replica installs the next segment unchanged.
     let disk = MemoryDisk::new();
     let follower = open(&disk);
     assert!(follower.install_segment(1, &hash, &bytes).is_err(), "not before the one before it");
@@ -464,20 +464,20 @@ fn record_roots_are_persisted_rebuilt_and_verified() {
     fixture.journal.persist_record_roots().unwrap();
     let reopened = open(&fixture.disk);
     assert_eq!(reopened.verify_record_roots().len(), 0);
-    // A damaged block is not noticed by who has the root, and is by who verifies.
+    // Reading a cached root does not detect a corrupt block, but verification does.
     flip(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
     let journal = open(&fixture.disk);
     assert_eq!(journal.record_root(1).unwrap(), expected[1]);
     assert!(matches!(journal.verify_record_roots()[..], [JournalError::Corrupt { .. }]));
     flip(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
-    // The file is damaged, then gone: made again.
+    // The roots file is rebuilt if it is corrupt or missing.
     flip(&fixture.disk, "roots", 500);
     assert_eq!(open(&fixture.disk).record_root(0).unwrap(), expected[0]);
     fixture.disk.remove(&Path::new(DIRECTORY).join("roots")).unwrap();
     let journal = open(&fixture.disk);
     assert_eq!(journal.record_root(1).unwrap(), expected[1]);
     assert!(matches!(journal.record_root(2), Err(JournalError::NotSealed { .. })));
-    // Another segment in its place, sound by itself, is not the one that was hashed.
+    // A different segment in the same position is valid on its own but does not match the stored root.
     journal.persist_record_roots().unwrap();
     let mut chunk = fixture.chunks[1].0.clone();
     chunk.records[7].amount = Amount::new(chunk.records[7].amount.get() + 1);
@@ -501,7 +501,7 @@ fn only_old_and_intact_segments_are_archived() {
     let journal = open(&fixture.disk);
     assert!(matches!(journal.archive_segment(1, Timestamp::MAX), Err(JournalError::Corrupt { .. })));
     assert!(fixture.disk.list(Path::new(DIRECTORY)).unwrap().contains(&segment_file_name(&journal, 1)));
-    // The archive is away: what was in it is named, the rest is read.
+    // With the archive unavailable, its segments are reported as missing and the rest is still readable.
     fixture.disk.remove(&Path::new(DIRECTORY).join("archive").join(segment_file_name(&journal, 0))).unwrap();
     let journal = open(&fixture.disk);
     let [JournalError::Missing { number: 0, .. }] = &journal.corruption()[..] else { panic!("it is missing") };

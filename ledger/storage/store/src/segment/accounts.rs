@@ -1,6 +1,6 @@
-//! The dictionary of a segment's accounts, by rising slot, in pages of 256: who they are (account pages), and
-//! where they stood and which blocks have their entries (pages of opening balances). Kept apart, because a record needs only
-//! names and a statement needs one account's opening balance.
+//! The dictionary of a segment's accounts, in ascending slot order and in pages of 256. Account pages hold
+//! the ids; opening balance pages hold the balances and the blocks with each account's entries. They are
+//! separate because reading a record needs only ids, while a statement needs one account's opening balance.
 
 use super::bits::{Cursor, Malformed, from_halves, high_half, low_half, narrow, wide};
 use super::columns::{Columns, encode_columns};
@@ -15,7 +15,7 @@ pub struct BlockSet {
     words: [u64; 4],
 }
 
-/// A set of fewer blocks is kept as a list of their numbers, a byte each; a larger one as its bits.
+/// A set with fewer blocks than this is stored as a list of one-byte block numbers; a larger set as a bitmap.
 const LIST_MAX: usize = 32;
 
 impl BlockSet {
@@ -24,22 +24,22 @@ impl BlockSet {
         self.words[usize::from(block) / 64] |= 1 << (block % 64);
     }
 
-    /// How many there are.
+    /// Returns the number of blocks.
     pub fn len(&self) -> u32 {
         self.words.iter().map(|word| word.count_ones()).sum()
     }
 
-    /// Whether there is none.
+    /// Returns whether the set is empty.
     pub fn is_empty(&self) -> bool {
         self.words == [0; 4]
     }
 
-    /// Whether the block is in it.
+    /// Returns whether the set contains the block.
     pub fn contains(&self, block: u8) -> bool {
         self.words[usize::from(block) / 64] >> (block % 64) & 1 == 1
     }
 
-    /// The blocks, rising.
+    /// Iterates over the blocks in ascending order.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = u8> + use<> {
         let mut blocks = Vec::new();
         for (base, word) in [0u8, 64, 128, 192].into_iter().zip(self.words) {
@@ -52,7 +52,7 @@ impl BlockSet {
         blocks.into_iter()
     }
 
-    /// Appends blocks, given rising and each once.
+    /// Encodes blocks, which must be ascending and distinct.
     fn encode(blocks: &[u8], out: &mut Vec<u8>) {
         if blocks.len() < LIST_MAX {
             out.extend_from_slice(blocks);
@@ -86,28 +86,28 @@ impl BlockSet {
     }
 }
 
-/// What a segment knows of one account that it touches.
+/// A segment's data for one account that it touches.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SegmentAccount {
-    /// Who it is.
+    /// The account's id.
     pub id: AccountId,
-    /// Where it lives in the book.
+    /// The account's slot in the book.
     pub slot: AccountSlot,
-    /// Its place in the segment's dictionary.
+    /// The account's index in the segment's dictionary.
     pub reference: u32,
-    /// Its balances before the segment's first record.
+    /// The account's balances before the segment's first record.
     pub opening: Balances,
-    /// The nearest older segment that touches it.
+    /// The nearest older segment that touches the account.
     pub previous: Option<u32>,
-    /// Where its entries are.
+    /// The blocks that contain the account's entries.
     pub blocks: BlockSet,
 }
 
-/// An account on its way to disk.
+/// An account to be encoded.
 pub(crate) struct AccountRow<'a> {
     pub(crate) id: AccountId,
     pub(crate) touch: OpeningBalance,
-    /// Rising, each once.
+    /// The block numbers, ascending and distinct.
     pub(crate) blocks: &'a [u8],
 }
 
@@ -115,7 +115,8 @@ const SLOT: usize = 0;
 const ID_MINUS_SLOT: usize = 1;
 const ID_HIGH: usize = 2;
 
-/// Appends an account page. An id's lower half is kept less the slot: ids given in order cost nothing.
+/// Encodes an account page. The slot is subtracted from the lower half of each id, so sequential ids take no
+/// space.
 pub(crate) fn encode_account_page(accounts: &[AccountRow<'_>], number: u32, segment: u32, out: &mut Vec<u8>) {
     let start = out.len();
     let mut columns = [[0u64; PAGE_ACCOUNTS]; 3];
@@ -134,7 +135,7 @@ const BALANCES: usize = 1;
 const BLOCK_COUNT: usize = 9;
 const OPENING_COLUMNS: usize = 10;
 
-/// The columns of one page of opening balances after another.
+/// Column buffers that are reused for each page of opening balances.
 pub(crate) struct OpeningRows {
     values: Vec<[u64; PAGE_ACCOUNTS]>,
 }
@@ -146,7 +147,7 @@ impl Default for OpeningRows {
 }
 
 impl OpeningRows {
-    /// Appends a page of opening balances: the columns, then every account's blocks.
+    /// Encodes a page of opening balances: the columns, followed by each account's blocks.
     pub(crate) fn encode(&mut self, accounts: &[AccountRow<'_>], number: u32, segment: u32, out: &mut Vec<u8>) {
         let start = out.len();
         for (row, account) in accounts.iter().enumerate() {
@@ -174,7 +175,8 @@ impl OpeningRows {
     }
 }
 
-/// How many chunks back the previous opening balance is; zero for none. `previous` counts chunks from one.
+/// Returns the distance in chunks to the previous opening balance, or zero if there is none. `previous` is
+/// 1-based.
 fn chunks_back(segment: u32, previous: u32) -> u64 {
     if previous == 0 {
         return 0;
@@ -183,7 +185,7 @@ fn chunks_back(segment: u32, previous: u32) -> u64 {
     distance.filter(|distance| *distance > 0).expect("an opening balance's previous chunk is older than its own")
 }
 
-/// An account page read back.
+/// A decoded account page.
 pub(crate) struct AccountPage {
     body: SectionBody,
     columns: Columns<3>,
@@ -219,7 +221,7 @@ impl AccountPage {
         AccountId::new(from_halves(low, self.columns.get(bytes, ID_HIGH, row)))
     }
 
-    /// The row of an account.
+    /// Returns the row of an account.
     pub(crate) fn row_of(&self, slot: AccountSlot) -> Option<usize> {
         let target = u64::from(slot.get());
         let (mut low, mut high) = (0, self.count);
@@ -234,13 +236,13 @@ impl AccountPage {
         (low < self.count && self.slot_value(low) == target).then_some(low)
     }
 
-    /// The row of the account with this id, by looking at every one.
+    /// Finds the row of the account with this id by a linear scan.
     pub(crate) fn row_with_id(&self, id: AccountId) -> Option<usize> {
         (0..self.count).find(|row| self.id(*row) == id)
     }
 }
 
-/// A page of opening balances, read back.
+/// A decoded page of opening balances.
 pub(crate) struct OpeningPage {
     body: SectionBody,
     columns: Columns<OPENING_COLUMNS>,
@@ -280,7 +282,7 @@ impl OpeningPage {
         self.blocks_offset + counts.iter().map(|count| BlockSet::encoded_len(*count)).sum::<usize>()
     }
 
-    /// What the account had before the segment.
+    /// Returns the account's balances before the segment.
     pub(crate) fn opening(&self, row: usize) -> Balances {
         let bytes = self.body.bytes();
         let balance = |index: usize| {
@@ -295,7 +297,7 @@ impl OpeningPage {
         }
     }
 
-    /// The account's balances, the segment before (as its distance), and its blocks.
+    /// Returns the account's opening balances, the distance to its previous segment, and its blocks.
     pub(crate) fn touch(&self, row: usize) -> (Balances, u64, BlockSet) {
         let bytes = self.body.bytes();
         let opening = self.opening(row);
@@ -306,12 +308,12 @@ impl OpeningPage {
     }
 }
 
-/// How many accounts page `number` of a dictionary of `total` has.
+/// Returns the number of accounts on page `number` of a dictionary with `total` accounts.
 pub(crate) fn page_rows(total: u32, number: u32) -> usize {
     wide(total).saturating_sub(wide(number) * PAGE_ACCOUNTS).min(PAGE_ACCOUNTS)
 }
 
-/// The page and the row in it of a reference.
+/// Returns the page and row of a reference.
 #[inline]
 pub(crate) fn page_and_row(reference: u32) -> (u32, usize) {
     let reference = wide(reference);

@@ -1,68 +1,68 @@
-//! Integers at rest: packed to a fixed width, or as varints, and the cursor that reads them back.
+//! Integer encodings (fixed-width bit packing and varints) and the cursor that decodes them.
 //!
-//! **Invariants.** Reading never panics and never reads outside its piece, whatever the bytes. A buffer that packed
-//! values are read from ends in [`SLACK`] bytes that are no part of the piece, so that one unaligned load of sixteen
-//! bytes serves any value of up to 64 bits.
+//! **Invariants.** Reading never panics and never reads outside its part, on any input. A buffer of packed
+//! values ends in [`SLACK`] padding bytes, so that one unaligned 16-byte load can read any value of up to 64
+//! bits.
 
-/// Zero bytes behind every piece in memory (not on disk).
+/// The number of zero bytes appended to every part in memory (not on disk).
 pub(crate) const SLACK: usize = 16;
 
-/// What reading found to be impossible, and where in the piece.
+/// A decoding error and its location in the part.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Malformed {
-    /// Bytes from the beginning of the piece.
+    /// The byte offset from the start of the part.
     pub(crate) offset: usize,
 }
 
-/// A count or position as an index.
+/// Converts a count or position to an index.
 #[inline]
 pub(crate) fn wide(value: u32) -> usize {
     usize::try_from(value).expect("an index of 32 bits fits this machine's addresses")
 }
 
-/// An index as the 32 bits that the formats keep.
+/// Converts an index to the 32 bits that the formats store.
 #[inline]
 pub(crate) fn narrow(value: usize) -> u32 {
     u32::try_from(value).expect("a segment holds fewer than 2^32 of anything")
 }
 
-/// The lower half.
+/// Returns the lower 64 bits.
 #[inline]
 pub(crate) fn low_half(value: u128) -> u64 {
     u64::try_from(value & u128::from(u64::MAX)).unwrap_or(0)
 }
 
-/// The upper half.
+/// Returns the upper 64 bits.
 #[inline]
 pub(crate) fn high_half(value: u128) -> u64 {
     u64::try_from(value >> 64).unwrap_or(0)
 }
 
-/// Both halves together.
+/// Joins two 64-bit halves.
 #[inline]
 pub(crate) fn from_halves(low: u64, high: u64) -> u128 {
     (u128::from(high) << 64) | u128::from(low)
 }
 
-/// The lowest `width` bits set; `width` is at most 64.
+/// Returns a mask of the lowest `width` bits. `width` is at most 64.
 #[inline]
 pub(crate) fn mask(width: u32) -> u64 {
     u64::MAX.checked_shr(64 - width.min(64)).unwrap_or(0)
 }
 
-/// How many bits a value needs.
+/// Returns the number of bits that a value needs.
 #[inline]
 pub(crate) fn bit_width(value: u64) -> u32 {
     64 - value.leading_zeros()
 }
 
-/// How many bytes `count` values of `width` bits need.
+/// Returns the number of bytes needed for `count` values of `width` bits.
 #[inline]
 pub(crate) fn packed_bytes(count: usize, width: u32) -> usize {
     (count * wide(width)).div_ceil(8)
 }
 
-/// Appends the lowest `width` bits of each value, lowest first, without gaps.
+/// Appends the lowest `width` bits of each value, least significant first, without gaps.
 pub(crate) fn pack(values: impl Iterator<Item = u64>, width: u32, out: &mut Vec<u8>) {
     let value_mask = mask(width);
     let mut buffer: u128 = 0;
@@ -80,7 +80,7 @@ pub(crate) fn pack(values: impl Iterator<Item = u64>, width: u32, out: &mut Vec<
     out.extend_from_slice(&rest[..wide(bits.div_ceil(8))]);
 }
 
-/// Value `index` of those packed from `start` on.
+/// Returns value `index` of the sequence packed at `start`.
 #[inline]
 pub(crate) fn unpack(bytes: &[u8], start: usize, width: u32, index: usize) -> u64 {
     let bit = index * wide(width);
@@ -96,7 +96,7 @@ pub(crate) fn unpack(bytes: &[u8], start: usize, width: u32, index: usize) -> u6
     }
 }
 
-/// Appends a number seven bits at a time, lowest first.
+/// Appends a varint: seven bits per byte, least significant first.
 pub(crate) fn put_varint(mut value: u128, out: &mut Vec<u8>) {
     loop {
         let [low, ..] = value.to_le_bytes();
@@ -109,19 +109,20 @@ pub(crate) fn put_varint(mut value: u128, out: &mut Vec<u8>) {
     }
 }
 
-/// A small signed number (two's complement in a `u64`) as a small unsigned one.
+/// Zigzag-encodes a signed number (two's complement in a `u64`), so that small magnitudes become small
+/// unsigned values.
 pub(crate) fn zigzag(value: u64) -> u64 {
     let sign = if value >> 63 == 1 { u64::MAX } else { 0 };
     (value << 1) ^ sign
 }
 
-/// The reverse of [`zigzag`].
+/// The inverse of [`zigzag`].
 pub(crate) fn unzigzag(value: u64) -> u64 {
     let sign = if value & 1 == 1 { u64::MAX } else { 0 };
     (value >> 1) ^ sign
 }
 
-/// Reads a piece from its beginning to its end.
+/// Reads a part sequentially.
 pub(crate) struct Cursor<'a> {
     bytes: &'a [u8],
     offset: usize,
@@ -129,33 +130,33 @@ pub(crate) struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
-    /// Over the first `end` bytes; what follows is [`SLACK`].
+    /// Creates a cursor over the first `end` bytes. The remainder is [`SLACK`].
     pub(crate) fn new(bytes: &'a [u8], end: usize) -> Self {
         Self { bytes, offset: 0, end: end.min(bytes.len()) }
     }
 
-    /// Where it stands.
+    /// Returns the current offset.
     pub(crate) fn offset(&self) -> usize {
         self.offset
     }
 
-    /// Whether nothing follows.
+    /// Returns whether all bytes have been read.
     pub(crate) fn is_at_end(&self) -> bool {
         self.offset == self.end
     }
 
-    /// That what stands here cannot be.
+    /// Returns a decoding error at the current offset.
     pub(crate) fn malformed(&self) -> Malformed {
         Malformed { offset: self.offset }
     }
 
-    /// The next byte.
+    /// Reads the next byte.
     pub(crate) fn byte(&mut self) -> Result<u8, Malformed> {
         let start = self.skip(1)?;
         self.bytes.get(start).copied().ok_or(Malformed { offset: start })
     }
 
-    /// Steps over `length` bytes; answers where they begin.
+    /// Skips `length` bytes and returns their starting offset.
     pub(crate) fn skip(&mut self, length: usize) -> Result<usize, Malformed> {
         let start = self.offset;
         let end = start.checked_add(length).filter(|end| *end <= self.end);
@@ -163,14 +164,14 @@ impl<'a> Cursor<'a> {
         Ok(start)
     }
 
-    /// The next four bytes as a number.
+    /// Reads the next four bytes as a number.
     pub(crate) fn read_u32(&mut self) -> Result<u32, Malformed> {
         let start = self.skip(4)?;
         let window = self.bytes.get(start..).and_then(<[u8]>::first_chunk::<4>);
         window.map(|bytes| u32::from_le_bytes(*bytes)).ok_or(Malformed { offset: start })
     }
 
-    /// The next varint.
+    /// Reads the next varint.
     pub(crate) fn wide_varint(&mut self) -> Result<u128, Malformed> {
         let start = self.offset;
         let mut value: u128 = 0;
@@ -189,13 +190,13 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// The next varint, which must fit 64 bits.
+    /// Reads the next varint, which must fit in 64 bits.
     pub(crate) fn varint(&mut self) -> Result<u64, Malformed> {
         let start = self.offset;
         u64::try_from(self.wide_varint()?).map_err(|_| Malformed { offset: start })
     }
 
-    /// The next varint, which must be at most `max`.
+    /// Reads the next varint, which must be at most `max`.
     pub(crate) fn count(&mut self, max: usize) -> Result<usize, Malformed> {
         let start = self.offset;
         let value = usize::try_from(self.varint()?).ok().filter(|value| *value <= max);

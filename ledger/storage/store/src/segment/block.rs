@@ -1,16 +1,17 @@
-//! A block: 256 records of a segment as columns.
+//! A block: 256 records of a segment in columnar form.
 //!
 //! ```text
 //! head    the columns that pack, and which do not         ids, references of clients and the like are often noise
 //! rows    of those that do not: row after row, in groups of 32, each a piece of its own
 //! ```
 //!
-//! So who looks for an account's entries reads the head, and then the group of each entry: two kilobytes instead of ten
-//! or twenty. A read of all records reads both at once.
+//! Looking up an account's entries thus reads the head and then only the group of each entry: two kilobytes
+//! instead of ten or twenty. A full scan reads both at once.
 //!
-//! 128-bit fields are two columns, lower half first, so that the regular half of an id (a customer, a time) packs
-//! well whatever the other does. Accounts are references into the segment's dictionary of accounts. The last two
-//! columns say what a part post released beyond what it posted.
+//! A 128-bit field is split into two columns, lower half first, so that the regular half of an id (a
+//! customer, a time) packs well regardless of the other half. Accounts are references into the segment's
+//! account dictionary. The last two columns hold the amount that a partial post released in addition to what
+//! it posted.
 
 use super::bits::{SLACK, from_halves, high_half, low_half, wide};
 use super::column::{Column, GROUP_ROWS};
@@ -22,7 +23,7 @@ use fen_book::{
 };
 use std::ops::Range;
 
-/// The columns of a record, by their place in a block.
+/// The column indexes of a record's fields in a block.
 pub(crate) mod field {
     pub(crate) const ID: usize = 0;
     pub(crate) const DEBIT: usize = 2;
@@ -41,7 +42,7 @@ pub(crate) mod field {
     pub(crate) const COUNT: usize = 19;
 }
 
-/// The columns of one block on their way to disk.
+/// The column buffers of a block to be encoded.
 pub(crate) struct BlockRows {
     values: Vec<[u64; BLOCK_RECORDS]>,
 }
@@ -56,7 +57,7 @@ impl BlockRows {
         self.values[column + 1][row] = high_half(value);
     }
 
-    /// Fills one row; `references` are those of its debit and credit account.
+    /// Fills one row. `references` are those of its debit and credit accounts.
     pub(crate) fn set(&mut self, row: usize, record: &Transfer, references: [u32; 2], released: Amount) {
         self.put(field::ID, row, record.id.get());
         self.put(field::AMOUNT, row, record.amount.get());
@@ -79,7 +80,7 @@ impl BlockRows {
         }
     }
 
-    /// Appends the block; answers how long its head is.
+    /// Encodes the block and returns the length of its head.
     pub(crate) fn encode(&self, number: u32, segment: u32, out: &mut Vec<u8>) -> u32 {
         let start = out.len();
         let columns: [&[u64]; field::COUNT] = std::array::from_fn(|column| &self.values[column][..]);
@@ -103,17 +104,17 @@ impl BlockRows {
 
 const GROUPS: usize = BLOCK_RECORDS / GROUP_ROWS;
 
-/// Groups are counted over all blocks of a segment.
+/// Returns a block's first group number. Groups are numbered across all blocks of a segment.
 fn first_group(block: u32) -> u32 {
     block * narrow(GROUPS)
 }
 
-/// Where a block lies in its file.
+/// The location of a block in its file.
 #[derive(Clone, Debug)]
 pub(crate) struct Extent {
     pub(crate) number: u32,
     pub(crate) bytes: Range<u64>,
-    /// Bytes of its head.
+    /// The size of the block's head in bytes.
     pub(crate) head: u32,
 }
 
@@ -123,14 +124,14 @@ impl Extent {
     }
 }
 
-/// A block read back, whole or in part.
+/// A fully or partially read block.
 pub(crate) struct Block {
-    /// As it lies in the file; what was not read is of no meaning.
+    /// The bytes as laid out in the file. Ranges that were not read hold arbitrary data.
     bytes: Vec<u8>,
     columns: Box<Columns<{ field::COUNT }>>,
-    /// Bytes of a group of rows; none where every column packs.
+    /// The size of a row group in bytes; zero if every column is packed.
     group_bytes: usize,
-    /// A bit for each group that was read.
+    /// A bitmap of the groups that were read.
     groups: u8,
 }
 
@@ -148,15 +149,15 @@ fn narrow_16(value: u64) -> u16 {
 }
 
 impl Block {
-    /// Reads all of a block, into the memory of one that is not needed any more.
+    /// Reads an entire block, reusing the memory of one that is no longer needed.
     pub(crate) fn read(source: &SectionFile<'_>, extent: &Extent, recycled: Option<Self>) -> Result<Self, JournalError> {
         let mut block = Self::read_prefix(source, extent, extent.length(), recycled)?;
         block.check_groups(source, extent, 0..GROUPS)?;
         Ok(block)
     }
 
-    /// As [`Block::read`], but only the rows of an account, which are answered: of others nothing may be asked but their
-    /// accounts.
+    /// Like [`Block::read`], but reads only one account's rows and returns their indexes. For other rows,
+    /// only the accounts may be accessed.
     pub(crate) fn read_rows_of(
         source: &SectionFile<'_>,
         extent: &Extent,
@@ -177,7 +178,7 @@ impl Block {
         Ok((block, rows))
     }
 
-    /// Reads the first bytes of a block, its head at least.
+    /// Reads the first `length` bytes of a block, which must include its head.
     fn read_prefix(
         source: &SectionFile<'_>,
         extent: &Extent,
@@ -206,7 +207,7 @@ impl Block {
         Ok(Self { bytes, columns, group_bytes, groups: if group_bytes == 0 { ALL_GROUPS } else { 0 } })
     }
 
-    /// Checks groups of rows that were read.
+    /// Verifies the checksums of row groups that were read.
     fn check_groups(
         &mut self,
         source: &SectionFile<'_>,
@@ -223,7 +224,7 @@ impl Block {
         Ok(())
     }
 
-    /// Whether every row was read.
+    /// Returns whether every row was read.
     pub(crate) fn is_complete(&self) -> bool {
         self.groups == ALL_GROUPS
     }
@@ -241,7 +242,7 @@ impl Block {
         from_halves(self.get(column, row), self.get(column + 1, row))
     }
 
-    /// The references of a row's debit and credit account.
+    /// Returns the references of a row's debit and credit accounts.
     #[inline]
     pub(crate) fn references(&self, row: usize) -> [u32; 2] {
         [narrow_32(self.get(field::DEBIT, row)), narrow_32(self.get(field::CREDIT, row))]
@@ -257,7 +258,7 @@ impl Block {
         TransferId::new(self.get_128(field::PENDING_ID, row))
     }
 
-    /// The pending transfer that a row ends; zero where it ends none.
+    /// Returns the id of the pending transfer that a row ends, or zero if it ends none.
     pub(crate) fn resolved_pending_id(&self, row: usize) -> TransferId {
         let is_cross_shard = self.flags(row).intersects(TransferFlags::ELSEWHERE);
         if is_cross_shard { TransferId::ZERO } else { self.pending_id(row) }
@@ -278,7 +279,7 @@ impl Block {
         Amount::new(self.get_128(field::AMOUNT, row))
     }
 
-    /// What a part post released beyond what it posted.
+    /// Returns the amount that a partial post released in addition to what it posted.
     #[inline]
     pub(crate) fn released(&self, row: usize) -> Amount {
         Amount::new(self.get_128(field::RELEASED, row))
@@ -289,7 +290,7 @@ impl Block {
         self.get_128(field::USER_DATA_128, row)
     }
 
-    /// The record, given the ids of its accounts.
+    /// Builds the record, given the ids of its accounts.
     #[inline]
     pub(crate) fn record(&self, row: usize, debit: AccountId, credit: AccountId) -> Transfer {
         Transfer {
@@ -309,7 +310,7 @@ impl Block {
         }
     }
 
-    /// The rows whose debit or credit account is `reference`, rising.
+    /// Returns the rows whose debit or credit account is `reference`, in ascending order.
     pub(crate) fn rows_of(&self, reference: u32) -> Vec<usize> {
         let target = u64::from(reference);
         let mut marks = [0u64; BLOCK_RECORDS / 64];
@@ -327,12 +328,12 @@ impl Block {
         rows
     }
 
-    /// Whether a row may hold `value` in `column`; `false` is certain.
+    /// Returns whether any row may have `value` in `column`. There are no false negatives.
     pub(crate) fn may_contain(&self, column: usize, value: u64) -> bool {
         self.columns.column(column).may_contain(&self.bytes, value)
     }
 
-    /// The value of a column in a row; 128-bit fields give their lower half.
+    /// Returns the value of a column in a row. For 128-bit fields, this is the lower half.
     #[inline]
     pub(crate) fn value(&self, column: usize, row: usize) -> u64 {
         self.get(column, row)

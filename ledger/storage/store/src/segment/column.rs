@@ -1,55 +1,61 @@
-//! One column of up to 256 integers: the smallest of three forms, each read at any index without the others.
+//! A column of up to 256 integers, stored in the smallest of three encodings. Each supports random access by
+//! index.
 //!
-//! - *constant*: one value.
-//! - *linear*: `base + slope * index + residual`, the residuals packed to one width; the few that do not fit it stand
-//!   apart with their index. Rising ids and stamps have residuals of no width at all.
-//! - *dictionary*: up to [`DICTIONARY_MAX`] distinct values, and packed indexes into them.
+//! - *constant*: a single value.
+//! - *linear*: `base + slope * index + residual`, with the residuals bit-packed to one width. The few that do
+//!   not fit are stored as exceptions with their index. Sequential ids and timestamps have zero-width
+//!   residuals.
+//! - *dictionary*: up to [`DICTIONARY_MAX`] distinct values, and bit-packed indexes into them.
 //!
-//! Values that no form makes smaller may stand apart, where the table of columns says so: see the module `block`.
+//! Values that no encoding compresses may be stored out of line, as flagged in the column table; see the
+//! `block` module.
 //!
-//! All arithmetic wraps at 64 bits, so any values have a linear form. The choice depends on the values only.
+//! All arithmetic wraps at 64 bits, so any values have a linear encoding. The choice of encoding depends only
+//! on the values.
 
 use super::bits::{
     Cursor, Malformed, bit_width, mask, narrow, pack, packed_bytes, put_varint, unpack, unzigzag, wide, zigzag,
 };
 use super::section::CRC_BYTES;
 
-/// The most values in a column.
+/// Maximum number of values in a column.
 pub(crate) const COLUMN_MAX: usize = 256;
-/// The most distinct values of a dictionary.
+/// Maximum number of distinct values in a dictionary.
 const DICTIONARY_MAX: usize = 16;
-/// The most residuals that may stand apart.
+/// Maximum number of residuals stored as exceptions.
 const EXCEPTIONS_MAX: usize = 255;
-/// A residual that stands apart takes its index and eight bytes.
+/// The size of an exception: its index and an eight-byte value.
 const EXCEPTION_BYTES: usize = 9;
 
 const CONSTANT: u8 = 0;
 const LINEAR: u8 = 1;
 const DICTIONARY: u8 = 2;
 
-/// Where a column's parts lie in its piece. It borrows nothing, so it can be kept beside the buffer.
+/// The offsets of a column's parts within its section. It borrows nothing, so it can be stored alongside the
+/// buffer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Column {
-    /// See the module's words.
+    /// The constant encoding; see the module documentation.
     Constant(u64),
-    /// See the module's words.
+    /// The linear encoding; see the module documentation.
     Linear(Linear),
-    /// See the module's words.
+    /// The dictionary encoding; see the module documentation.
     Dictionary(Dictionary),
-    /// See the module's words.
+    /// Uncompressed values stored out of line; see the module documentation.
     OutOfLine(OutOfLine),
 }
 
-/// See [`Column::Apart`]: values among those of other columns, row after row, in groups that each end in a checksum.
+/// The layout of [`Column::OutOfLine`]: values interleaved row by row with those of other columns, in groups
+/// that each end with a checksum.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct OutOfLine {
-    /// Where the value of the first row begins.
+    /// The offset of the first row's value.
     pub(crate) start: usize,
-    /// From one row to the next in its group.
+    /// The stride between rows within a group.
     pub(crate) row_bytes: usize,
 }
 
-/// Rows of a group of values that stand apart.
+/// Number of rows in a group of out-of-line values.
 pub(crate) const GROUP_ROWS: usize = 32;
 
 impl OutOfLine {
@@ -59,7 +65,7 @@ impl OutOfLine {
     }
 }
 
-/// See [`Column::Linear`].
+/// The layout of [`Column::Linear`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Linear {
     base: u64,
@@ -71,18 +77,18 @@ pub(crate) struct Linear {
     exception_values: usize,
 }
 
-/// A bit for each index.
+/// A bitmap with one bit per index.
 pub(crate) type RowBitmap = [u64; COLUMN_MAX / 64];
 
-/// Packed values of one width.
+/// Bit-packed values of one width.
 struct Packed {
     start: usize,
     width: u32,
     count: usize,
 }
 
-/// Sets the bit of each index whose packed value is `wanted`: as many at once as one load of eight bytes holds,
-/// compared side by side. Nearly always none of them is it, and nothing else is done.
+/// Sets the bit of each index whose packed value equals the target. All values in one eight-byte load are
+/// compared in parallel. Usually none matches, and no further work is done.
 fn mark_packed(bytes: &[u8], packed: &Packed, target: u64, rows: &mut RowBitmap) {
     let count = packed.count.min(COLUMN_MAX);
     if !(1..=28).contains(&packed.width) {
@@ -92,7 +98,7 @@ fn mark_packed(bytes: &[u8], packed: &Packed, target: u64, rows: &mut RowBitmap)
         }
         return;
     }
-    // A load begins up to seven bits before its first value.
+    // A load starts up to seven bits before its first value.
     let width = wide(packed.width);
     let lanes = 57 / width;
     let ones = (0..lanes).fold(0u64, |ones, lane| ones | 1 << (lane * width));
@@ -103,7 +109,7 @@ fn mark_packed(bytes: &[u8], packed: &Packed, target: u64, rows: &mut RowBitmap)
         let window = bytes.get(packed.start + bit / 8..).and_then(<[u8]>::first_chunk::<8>);
         let Some(window) = window else { return };
         let differs = ((u64::from_le_bytes(*window) >> (bit % 8)) ^ pattern) & lane_mask;
-        // The highest bit of a value's place is left set where no bit of it differs.
+        // The top bit of a value's lane stays set if none of its bits differs.
         let mut equal = lane_mask & !low & !(((differs & low) + low) | differs);
         while equal != 0 {
             let index = first + wide(equal.trailing_zeros()) / width;
@@ -115,7 +121,7 @@ fn mark_packed(bytes: &[u8], packed: &Packed, target: u64, rows: &mut RowBitmap)
     }
 }
 
-/// See [`Column::Dictionary`].
+/// The layout of [`Column::Dictionary`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Dictionary {
     values: usize,
@@ -152,9 +158,10 @@ impl Linear {
         self.base.wrapping_add(self.slope.wrapping_mul(index_u64(index)))
     }
 
-    /// As [`Column::mark`], where the line is level.
+    /// Implements [`Column::mark`] for a slope of zero.
     fn mark(&self, bytes: &[u8], count: usize, target: u64, rows: &mut RowBitmap) {
-        // What stands apart has a packed value too, which means nothing: it goes from what was found here, never from what others found.
+        // An exception also has a packed value, which is meaningless. Clear it only from this column's
+        // matches, never from those of other columns.
         let mut matches = RowBitmap::default();
         let residual = target.wrapping_sub(self.base);
         if residual <= mask(self.width) {
@@ -189,7 +196,7 @@ impl Linear {
 }
 
 impl Column {
-    /// Reads the column that begins at the cursor and holds `count` values.
+    /// Parses the column of `count` values that starts at the cursor.
     pub(crate) fn parse(cursor: &mut Cursor<'_>, count: usize) -> Result<Self, Malformed> {
         let malformed_at_start = cursor.malformed();
         match cursor.byte()? {
@@ -220,7 +227,7 @@ impl Column {
         }
     }
 
-    /// The value at `index`, which must be below the count given to [`Column::parse`].
+    /// Returns the value at `index`, which must be below the count passed to [`Column::parse`].
     #[inline]
     pub(crate) fn get(&self, bytes: &[u8], index: usize) -> u64 {
         match self {
@@ -235,7 +242,7 @@ impl Column {
         }
     }
 
-    /// The first `out.len()` values.
+    /// Decodes the first `out.len()` values.
     pub(crate) fn fill(&self, bytes: &[u8], out: &mut [u64]) {
         match self {
             Self::Constant(value) => out.fill(*value),
@@ -248,7 +255,7 @@ impl Column {
         }
     }
 
-    /// Sets in `rows` the bit of each of the first `count` indexes that hold `wanted`.
+    /// Sets the bit in `rows` of each of the first `count` indexes whose value equals the target.
     pub(crate) fn mark(&self, bytes: &[u8], count: usize, target: u64, rows: &mut RowBitmap) {
         match self {
             Self::Linear(linear) if linear.slope == 0 => linear.mark(bytes, count, target, rows),
@@ -271,7 +278,7 @@ impl Column {
         }
     }
 
-    /// Whether `value` may be among the values; `false` is certain. Costs no look at the values themselves.
+    /// Returns whether the column may contain `value`; `false` is definite. Does not decode the values.
     pub(crate) fn may_contain(&self, bytes: &[u8], value: u64) -> bool {
         match self {
             Self::Constant(constant) => *constant == value,
@@ -288,7 +295,7 @@ impl Column {
     }
 }
 
-/// A linear form that has been worked out but not written.
+/// A linear encoding that has been planned but not written.
 struct LinearPlan {
     base: u64,
     slope: u64,
@@ -301,7 +308,7 @@ fn residual(values: &[u64], index: usize, base: u64, slope: u64) -> u64 {
     values[index].wrapping_sub(base).wrapping_sub(slope.wrapping_mul(index_u64(index)))
 }
 
-/// The lowest value less its line, and how far above it the highest is.
+/// Returns the smallest residual base for this slope and the range of the residuals above it.
 fn spread(values: &[u64], slope: u64) -> (u64, u64) {
     let first = values[0];
     let (mut lowest, mut highest) = (0, 0);
@@ -315,23 +322,24 @@ fn spread(values: &[u64], slope: u64) -> (u64, u64) {
     (first.wrapping_add(lowest.cast_unsigned()), highest.wrapping_sub(lowest).cast_unsigned())
 }
 
-/// So many of the first values tell whether a column is noise.
+/// Number of leading values sampled to decide whether a column is noise.
 const SAMPLE_SIZE: usize = 16;
-/// A sample that spreads over so many bits may be noise, which no line, width or dictionary makes smaller.
+/// A sample that spans this many bits may be noise, which no encoding compresses.
 const NOISE_BITS: u32 = 58;
 
-/// Whether values spread over nearly all 64 bits and hardly one comes twice.
+/// Returns whether the values span nearly all 64 bits and rarely repeat.
 fn is_noise(sample: &[u64]) -> bool {
     let is_new = |index: &usize| !sample[..*index].contains(&sample[*index]);
     bit_width(spread(sample, 0).1) >= NOISE_BITS && (0..sample.len()).filter(is_new).count() > SAMPLE_SIZE * 3 / 4
 }
 
-/// Whether no form makes the values smaller than they are.
+/// Returns whether no encoding compresses the values.
 pub(crate) fn is_incompressible(values: &[u64]) -> bool {
     values.len() > SAMPLE_SIZE && is_noise(&values[..SAMPLE_SIZE]) && distinct(values).is_none()
 }
 
-/// The slope that makes the residuals of all values smallest: none, or the mean rise from the first to the last.
+/// Plans a linear encoding with the slope that minimises the residuals: zero, or the mean increase from the
+/// first value to the last.
 fn plan_linear(values: &[u64]) -> LinearPlan {
     if is_noise(&values[..values.len().min(SAMPLE_SIZE)]) {
         let bytes = packed_bytes(values.len(), 64);
@@ -350,14 +358,15 @@ fn plan_linear(values: &[u64]) -> LinearPlan {
     plan_width(values, base, 0, bit_width(range))
 }
 
-/// The width that takes the fewest bytes, counting the residuals that then stand apart.
+/// Chooses the width that takes the fewest bytes, including the resulting exceptions.
 fn plan_width(values: &[u64], base: u64, slope: u64, widest: u32) -> LinearPlan {
     let full = packed_bytes(values.len(), widest);
     let mut best = LinearPlan { base, slope, width: widest, exceptions: 0, bytes: full };
     if full <= EXCEPTION_BYTES {
         return best;
     }
-    // Neighbours count into different tables, for values of one width would wait for each other in one.
+    // Adjacent values use different histograms, because increments of one counter would serialise on each
+    // other.
     let mut width_histograms = [[0u32; 65]; 4];
     let mut line = base;
     for (index, value) in values.iter().enumerate() {
@@ -378,7 +387,7 @@ fn plan_width(values: &[u64], base: u64, slope: u64, widest: u32) -> LinearPlan 
     best
 }
 
-/// The distinct values in the order of their first place, or `None` where they are too many.
+/// Returns the distinct values in order of first occurrence, or `None` if there are too many.
 fn distinct(values: &[u64]) -> Option<Vec<u64>> {
     let mut dictionary: Vec<u64> = Vec::with_capacity(DICTIONARY_MAX);
     for value in values {
@@ -392,7 +401,7 @@ fn distinct(values: &[u64]) -> Option<Vec<u64>> {
     Some(dictionary)
 }
 
-/// Appends the smallest form of the values, of which there are 1 to [`COLUMN_MAX`].
+/// Appends the smallest encoding of the values, of which there must be 1 to [`COLUMN_MAX`].
 pub(crate) fn encode_column(values: &[u64], out: &mut Vec<u8>) {
     assert!((1..=COLUMN_MAX).contains(&values.len()), "a column holds 1 to 256 values");
     let first = values[0];
@@ -402,7 +411,7 @@ pub(crate) fn encode_column(values: &[u64], out: &mut Vec<u8>) {
         return;
     }
     let plan = plan_linear(values);
-    // A dictionary takes at least two values and a bit for each index.
+    // A dictionary takes at least two values and one bit per index.
     if plan.bytes > 2 * 8 + values.len() / 8
         && let Some(dictionary) = distinct(values)
     {
@@ -526,7 +535,8 @@ mod tests {
                 let mut out = vec![0; count];
                 column.fill(&bytes, &mut out);
                 for (index, value) in out.iter().enumerate() {
-                    // Where an index stands apart twice, the two readers may differ; neither may panic.
+                    // If an index occurs twice among the exceptions, the two decoders may disagree, but
+                    // neither may panic.
                     let _ = column.get(&bytes, index) == *value;
                 }
             }

@@ -1,9 +1,9 @@
-//! A table of columns: a bitmap of those that are not zero throughout, then these in order.
+//! A column table: a bitmap of the columns that are not all zero, followed by those columns in order.
 
 use super::bits::{Cursor, Malformed, wide};
 use super::column::{OutOfLine, Column, encode_column, is_incompressible};
 
-/// The columns of one piece. It is large: it stands where it was made, and is filled anew for the next piece.
+/// The columns of one section. The struct is large, so it is not moved but refilled for the next section.
 #[derive(Clone, Copy)]
 pub(crate) struct Columns<const N: usize> {
     columns: [Column; N],
@@ -16,14 +16,14 @@ impl<const N: usize> Default for Columns<N> {
 }
 
 impl<const N: usize> Columns<N> {
-    /// The table that begins at the cursor, of `count` rows.
+    /// Parses the table of `count` rows that starts at the cursor.
     pub(crate) fn parse(cursor: &mut Cursor<'_>, count: usize) -> Result<Self, Malformed> {
         let mut columns = Self::default();
         columns.read(cursor, count)?;
         Ok(columns)
     }
 
-    /// Reads the table that begins at the cursor, of `count` rows, over what stands here.
+    /// Parses the table of `count` rows that starts at the cursor, overwriting the current contents.
     pub(crate) fn read(&mut self, cursor: &mut Cursor<'_>, count: usize) -> Result<(), Malformed> {
         let malformed_at_start = cursor.malformed();
         let present = cursor.read_u32()?;
@@ -37,7 +37,8 @@ impl<const N: usize> Columns<N> {
         Ok(())
     }
 
-    /// Reads which columns stand apart, after the table; their rows begin at `start`. Answers how many bytes a row has.
+    /// Reads the bitmap of out-of-line columns that follows the table; their rows start at `start`. Returns
+    /// the size of a row in bytes.
     pub(crate) fn read_out_of_line(&mut self, cursor: &mut Cursor<'_>, start: usize) -> Result<usize, Malformed> {
         let malformed_at_start = cursor.malformed();
         let out_of_line = cursor.read_u32()?;
@@ -55,26 +56,26 @@ impl<const N: usize> Columns<N> {
         Ok(row_bytes)
     }
 
-    /// One column.
+    /// Returns one column.
     #[inline]
     pub(crate) fn column(&self, index: usize) -> &Column {
         &self.columns[index]
     }
 
-    /// One value.
+    /// Returns one value.
     #[inline]
     pub(crate) fn get(&self, bytes: &[u8], column: usize, row: usize) -> u64 {
         self.columns[column].get(bytes, row)
     }
 }
 
-/// Appends a table; every column has the same count of rows, 1 to 256.
+/// Appends a table. All columns must have the same number of rows, from 1 to 256.
 pub(crate) fn encode_columns<const N: usize>(columns: &[&[u64]; N], out: &mut Vec<u8>) {
     encode_filtered(columns, |_| false, out);
 }
 
-/// As [`encode_columns`], but for columns that no form makes smaller: they are named behind the table and answered, to
-/// stand apart.
+/// Like [`encode_columns`], but omits incompressible columns. They are listed after the table and returned,
+/// to be stored out of line.
 pub(crate) fn encode_compressible<'a, const N: usize>(
     columns: &[&'a [u64]; N],
     out: &mut Vec<u8>,
@@ -85,7 +86,7 @@ pub(crate) fn encode_compressible<'a, const N: usize>(
     columns.iter().enumerate().filter_map(select_out_of_line).collect()
 }
 
-/// Appends a table of the columns that are not left out; answers which are.
+/// Appends a table of the columns that are not excluded, and returns the bitmap of the excluded ones.
 fn encode_filtered<const N: usize>(
     columns: &[&[u64]; N],
     is_excluded: impl Fn(&[u64]) -> bool,

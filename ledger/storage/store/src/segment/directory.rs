@@ -1,6 +1,6 @@
-//! The directory of a segment: where its pieces are, and enough of what is in them to choose among them.
+//! The directory of a segment: the offsets of its sections, and enough metadata to choose which ones to read.
 //!
-//! It is the last piece of the file but for the trailer, which is of fixed length and leads to it.
+//! It is the last section of the file, followed only by the fixed-length trailer that points to it.
 
 use super::accounts::page_rows;
 use super::bits::{Cursor, Malformed, narrow, put_varint, wide};
@@ -12,16 +12,16 @@ use super::{ACCOUNTS_MAX, BLOCKS, FORMAT, HEADER_BYTES, JournalError, MAGIC, PAG
 use fen_book::{AccountSlot, CHUNK_RECORDS, Timestamp};
 use std::ops::Range;
 
-/// Bytes of the trailer: where the directory is (start and length), segment number, format, a crc32c of these
-/// four, zero, and the magic.
+/// The size of the trailer: the directory's start and length, the segment number, the format, a crc32c of
+/// these four, a zero word, and the magic.
 pub(crate) const TRAILER_BYTES: usize = 32;
 
-/// See the module's words.
+/// A segment's directory. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Directory {
     pub(crate) accounts: u32,
     pub(crate) block_ends: Vec<u32>,
-    /// How long the head of each is.
+    /// The length of each block's head.
     pub(crate) block_heads: Vec<u32>,
     pub(crate) block_timestamps: Vec<Span<Timestamp>>,
     pub(crate) account_page_ends: Vec<u32>,
@@ -31,7 +31,7 @@ pub(crate) struct Directory {
 }
 
 impl Directory {
-    /// Appends directory and trailer.
+    /// Appends the directory and the trailer.
     pub(crate) fn encode(&self, segment: u32, out: &mut Vec<u8>) {
         let start = out.len();
         put_varint(u128::from(self.accounts), out);
@@ -54,7 +54,7 @@ impl Directory {
         write_trailer(narrow(start), narrow(out.len() - start), segment, out);
     }
 
-    /// Reads the directory of a file of `size` bytes, and the segment's number.
+    /// Reads the directory of a file of `size` bytes and returns it with the segment's number.
     pub(crate) fn read(source_file: &SectionFile<'_>, size: u64) -> Result<(Self, u32), JournalError> {
         let trailer = Trailer::read(source_file, size)?;
         let source_file = SectionFile { number: trailer.segment, ..*source_file };
@@ -100,7 +100,7 @@ impl Directory {
         })
     }
 
-    /// Whether the pieces follow one another from the header to the directory.
+    /// Returns whether the sections are contiguous from the header to the directory.
     fn is_in_order(&self, directory_start: u32) -> bool {
         let pieces = [&self.block_ends, &self.account_page_ends, &self.opening_page_ends];
         let mut last = HEADER_BYTES;
@@ -129,12 +129,12 @@ impl Directory {
         range_of(*self.account_page_ends.last()?, &self.opening_page_ends, number)
     }
 
-    /// How many accounts a page has.
+    /// Returns the number of accounts in a page.
     pub(crate) fn page_rows(&self, number: u32) -> usize {
         page_rows(self.accounts, number)
     }
 
-    /// The page where an account must be, if it is anywhere.
+    /// Returns the only page that can contain an account.
     pub(crate) fn page_of(&self, slot: AccountSlot) -> Option<u32> {
         self.account_page_slots.partition_point(|first| *first <= slot).checked_sub(1).map(narrow)
     }
@@ -144,7 +144,7 @@ fn saturate_u32(value: u64) -> u32 {
     u32::try_from(value).unwrap_or(u32::MAX)
 }
 
-/// The last bytes of a segment.
+/// The trailer at the end of a segment.
 struct Trailer {
     start: u32,
     end: u32,

@@ -1,4 +1,5 @@
-//! From a chunk to the bytes of its segment: a pure function, the same on every replica.
+//! Encodes a chunk as the bytes of its segment. This is a pure function with the same result on every
+//! replica.
 
 use super::accounts::{AccountRow, OpeningRows, encode_account_page};
 use super::bits::{narrow, wide};
@@ -10,11 +11,12 @@ use fen_book::{
     AccountId, AccountSlot, Amount, CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartPost, Transfer,
 };
 
-/// Encodes a full chunk. `account_ids` names the accounts of `chunk.touches`, in the same order.
+/// Encodes a full chunk. `account_ids` holds the ids of the accounts in `chunk.touches`, in the same order.
 ///
 /// # Panics
-/// Where the chunk is not one: not [`CHUNK_RECORDS`] records, an account without an opening balance, an id that is not its
-/// account's. Such a chunk is a bug of the book, and must not become history.
+/// Panics if the chunk is invalid: it does not have [`CHUNK_RECORDS`] records, an account has no opening
+/// balance, or an id does not match its account. Such a chunk is a bug in the book and must not become
+/// history.
 pub fn encode(chunk: &Chunk, account_ids: &[AccountId]) -> Vec<u8> {
     assert_eq!(chunk.records.len(), CHUNK_RECORDS, "only a full chunk is sealed");
     assert_eq!(chunk.slots.len(), CHUNK_RECORDS, "every record has its accounts' slots");
@@ -41,15 +43,16 @@ pub fn encode(chunk: &Chunk, account_ids: &[AccountId]) -> Vec<u8> {
     out
 }
 
-/// From a slot to its reference (place by rising slot): open addressing, at most half full, no removal.
+/// Maps a slot to its reference (its rank in slot order). Uses open addressing, is at most half full, and has
+/// no removal.
 struct References {
-    /// Slot plus one above, reference below; zero is empty.
+    /// The slot plus one in the upper half and the reference in the lower half; zero means empty.
     entries: Vec<u64>,
     shift: u32,
 }
 
 impl References {
-    /// Of slots that rise.
+    /// Builds the map from slots in ascending order.
     fn new(slots: impl ExactSizeIterator<Item = AccountSlot>) -> Self {
         let capacity = (2 * slots.len()).next_power_of_two().max(16);
         let mut references = Self { entries: vec![0; capacity], shift: 64 - capacity.trailing_zeros() };
@@ -62,7 +65,7 @@ impl References {
         references
     }
 
-    /// Where the slot's entry is or would be.
+    /// Returns the index at which the slot's entry is stored or would be inserted.
     #[inline]
     fn probe(&self, slot: AccountSlot) -> usize {
         let key = u64::from(slot.get()) + 1;
@@ -82,15 +85,17 @@ impl References {
     }
 }
 
-/// The blocks with entries of each account, rising and each once, in one list.
+/// For each account, the distinct blocks that contain its entries, in ascending order. All accounts share one
+/// list.
 struct Postings {
     blocks: Vec<u8>,
-    /// Where those of a reference begin and end.
+    /// The start and end of each reference's blocks.
     ranges: Vec<[u32; 2]>,
 }
 
 impl Postings {
-    /// Counts, then places: two passes over small tables instead of a set for each account.
+    /// Builds the lists by counting and then filling: two passes over small tables instead of a set per
+    /// account.
     fn of(references: &[[u32; 2]], accounts: usize) -> Self {
         let mut ranges = vec![[0u32; 2]; accounts + 1];
         for reference in references.as_flattened() {
@@ -121,20 +126,21 @@ impl Postings {
     }
 }
 
-/// The chunk with its accounts in order. Lists are by reference, so by rising slot.
+/// A chunk with its accounts sorted. The lists are indexed by reference, that is, in slot order.
 struct SegmentEncoder<'a> {
     chunk: &'a Chunk,
     touches: Vec<&'a OpeningBalance>,
     ids: Vec<AccountId>,
-    /// The references of each record's debit and credit account; one beyond the last is "no account".
+    /// The references of each record's debit and credit accounts. One past the last reference means "no
+    /// account".
     references: Vec<[u32; 2]>,
     postings: Postings,
-    /// The part posts that are still to come.
+    /// The partial posts that have not been encoded yet.
     part_posts: &'a [PartPost],
 }
 
 impl<'a> SegmentEncoder<'a> {
-    /// Every step is one short loop over one table: the cache misses of many accounts then overlap.
+    /// Each step is a short loop over one table, so that the cache misses of many accounts overlap.
     fn new(chunk: &'a Chunk, account_ids: &[AccountId]) -> Self {
         let indexed = chunk.touches.iter().zip(0u64..);
         let mut order: Vec<u64> =
@@ -157,7 +163,7 @@ impl<'a> SegmentEncoder<'a> {
         Self { chunk, touches, ids, references, postings, part_posts: &chunk.part_posts }
     }
 
-    /// What the record at `position` released beyond what it posted.
+    /// Returns the amount that the record at `position` released in excess of what it posted.
     fn released(&mut self, position: usize, record: &Transfer) -> Amount {
         let Some((next, rest)) = self.part_posts.split_first() else { return Amount::ZERO };
         if next.position != narrow(position) {
@@ -188,7 +194,7 @@ impl<'a> SegmentEncoder<'a> {
         assert!(self.part_posts.is_empty(), "every part post is a record of the chunk");
     }
 
-    /// The accounts of the page that begins with reference `first`.
+    /// Returns the accounts of the page that starts with reference `first`.
     fn page(&self, first: usize) -> Vec<AccountRow<'_>> {
         let end = self.ids.len().min(first + PAGE_ACCOUNTS);
         let line = |index: usize| AccountRow {
@@ -200,7 +206,7 @@ impl<'a> SegmentEncoder<'a> {
     }
 
     fn encode_accounts(&self, directory: &mut Directory, out: &mut Vec<u8>) {
-        // Pages of opening balances are gathered apart: they stand behind all pages of accounts.
+        // Buffer the opening balance pages separately, because they follow all account pages.
         let mut touches = Vec::with_capacity(out.capacity() / 2);
         let mut columns = OpeningRows::default();
         for (number, first) in (0u32..).zip((0..self.ids.len()).step_by(PAGE_ACCOUNTS)) {

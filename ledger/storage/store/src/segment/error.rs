@@ -1,4 +1,4 @@
-//! What can be wrong with segments and index runs, told so that an operator knows which piece to repair and how.
+//! Errors of segments and index runs, with enough detail for an operator to know what to repair and how.
 
 use super::{BLOCK_RECORDS, GROUP_ROWS, parse_file_name, wide};
 use fen_book::RecordNumber;
@@ -6,24 +6,24 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// A part of a file that is checked by itself.
+/// A separately checksummed section of a file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Section {
-    /// The first or last bytes, which say what the file is.
+    /// The header or trailer, which identifies the file.
     Frame,
     /// The directory of a segment or of an index run.
     Directory,
-    /// A block of records (of index entries, in a run).
+    /// A block of records, or of index entries in a run.
     Block(u32),
-    /// The wide values of 32 rows of a block, such as ids; counted over all blocks.
+    /// The wide values, such as ids, of 32 rows of a block. Groups are numbered across all blocks.
     Rows(u32),
-    /// A page of the dictionary of accounts.
+    /// A page of the account dictionary.
     AccountPage(u32),
     /// A page of opening balances and positions.
     OpeningPage(u32),
     /// The filter of an index run.
     Filter,
-    /// The file as a whole: its bytes are not those that its name stands for.
+    /// The entire file: its content does not match the hash in its name.
     WholeFile,
 }
 
@@ -46,123 +46,124 @@ impl std::fmt::Display for Section {
     }
 }
 
-/// Why the journal could not answer. Never an answer: a fault leaves the question open.
+/// An error that prevented the journal from serving a request. It never implies that the requested data is
+/// absent.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum JournalError {
-    /// Bytes are not what was written.
+    /// The bytes differ from what was written.
     #[error(
         "{}: {section} at byte {offset} is damaged ({reason}); fetch the file from another replica or a backup",
         file.display()
     )]
     Corrupt {
-        /// Which file.
+        /// The corrupt file.
         file: PathBuf,
-        /// Which part of it.
+        /// The corrupt section.
         section: Section,
-        /// Where the part begins, or where in it reading stopped.
+        /// The offset at which the section starts, or at which parsing stopped.
         offset: u64,
-        /// What gave it away.
+        /// The check that failed.
         reason: &'static str,
     },
-    /// Another release wrote the file.
+    /// The file was written by another release.
     #[error("{}: written in format {found}, this release reads format {supported}; run the release that wrote it", file.display())]
     UnsupportedFormat {
-        /// Which file.
+        /// The file.
         file: PathBuf,
-        /// Its format.
+        /// The file's format version.
         found: u32,
-        /// The one that this release reads.
+        /// The format version that this release reads.
         supported: u32,
     },
-    /// A segment is not in its place.
+    /// A segment file is missing.
     #[error(
         "segment {number} is missing in {} and in its folder archive (if that is a link or a mount, is it there?); \
          put it back, or fetch it from another replica",
         directory.display()
     )]
     Missing {
-        /// Where it should be.
+        /// The directory in which it should be.
         directory: PathBuf,
-        /// Which one.
+        /// The segment's number.
         number: u32,
     },
     /// Two files claim the same segment.
     #[error("{} and {} both claim segment {number}; remove the one whose hash is not in the digest", first.display(), second.display())]
     DuplicateSegment {
-        /// One.
+        /// The first file.
         first: PathBuf,
-        /// The other.
+        /// The second file.
         second: PathBuf,
-        /// Which segment.
+        /// The segment's number.
         number: u32,
     },
-    /// A question for a record that is not sealed (yet).
+    /// The requested record is not sealed yet.
     #[error("record {number} is not in the sealed journal, which ends before record {end}")]
     NotSealed {
-        /// Which record.
+        /// The requested record.
         number: RecordNumber,
-        /// The first that is not sealed.
+        /// The first record that is not sealed.
         end: RecordNumber,
     },
-    /// A chunk was handed over out of turn, or differs from the one sealed under its number.
+    /// A chunk was submitted out of order, or differs from the one already sealed under its number.
     #[error("chunk {number} cannot be sealed: {reason}")]
     OutOfOrder {
-        /// Which chunk.
+        /// The chunk's number.
         number: u32,
-        /// Why.
+        /// The reason.
         reason: &'static str,
     },
-    /// A segment is sound and has other records than when its root was worked out.
+    /// A segment is intact, but its records differ from those from which its root was computed.
     #[error(
         "segment {number} is not the one whose records were hashed for a digest: history was replaced; \
          compare it with another replica and with the digests that others hold"
     )]
     HistoryMismatch {
-        /// Which segment.
+        /// The segment's number.
         number: u32,
     },
-    /// The disk refused.
+    /// A disk operation failed.
     #[error("{}: {operation} failed: {source}", file.display())]
     Disk {
-        /// Which file.
+        /// The file.
         file: PathBuf,
-        /// What was being done.
+        /// The operation that failed.
         operation: &'static str,
-        /// What the system said.
+        /// The underlying I/O error.
         source: Arc<io::Error>,
     },
 }
 
 impl JournalError {
-    /// Whether the disk had no room: nothing is broken, and the same call may be made again.
+    /// Returns whether the disk is full. Nothing is corrupt, and the call can be retried.
     pub fn is_full(&self) -> bool {
         let full = [io::ErrorKind::StorageFull, io::ErrorKind::QuotaExceeded];
         matches!(self, Self::Disk { source, .. } if full.contains(&source.kind()))
     }
 
-    /// Whether bytes on disk are not what was written: another copy repairs it. What is missing may only lie in an archive
-    /// that is not mounted.
+    /// Returns whether bytes on disk are corrupt, which another copy can repair. A missing file does not
+    /// count, since it may just be in an archive that is not mounted.
     pub fn is_corruption(&self) -> bool {
         matches!(self, Self::Corrupt { .. })
     }
 
-    /// The segment whose file is damaged.
+    /// Returns the number of the segment whose file is corrupt.
     pub fn corrupt_segment(&self) -> Option<u32> {
         let Self::Corrupt { file, .. } = self else { return None };
         parse_file_name(file.file_name()?.to_str()?).map(|(number, _hash)| number)
     }
 
-    /// Whether putting a sound file in place repairs it.
+    /// Returns whether installing an intact copy of the file repairs the error.
     pub(crate) fn is_repairable(&self) -> bool {
         matches!(self, Self::Corrupt { .. } | Self::Missing { .. })
     }
 
-    /// Whether another release wrote the file.
+    /// Returns whether the file was written by another release.
     pub(crate) fn is_unsupported_format(&self) -> bool {
         matches!(self, Self::UnsupportedFormat { .. })
     }
 
-    /// Wraps what the system said.
+    /// Wraps an I/O error.
     pub(crate) fn disk(file: &Path, operation: &'static str, source: io::Error) -> Self {
         Self::Disk { file: file.to_path_buf(), operation, source: Arc::new(source) }
     }

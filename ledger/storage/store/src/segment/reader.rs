@@ -1,5 +1,5 @@
-//! A reading keeps the last block, whose memory serves for the next, and the account pages that it met, for records
-//! asked for one after another.
+//! A segment reader for consecutive record lookups. It caches the last block, reusing its memory for the
+//! next, and the account pages that it has read.
 
 use super::accounts::page_and_row;
 use super::{
@@ -8,7 +8,7 @@ use super::{
 use fen_book::{AccountId, Transfer, TransferId};
 use std::sync::Arc;
 
-/// See the module's words. It keeps at most the segment's whole dictionary.
+/// A caching reader of one segment. At most, it holds the segment's entire account dictionary.
 pub(crate) struct SegmentReader {
     segment: Arc<Segment>,
     block: Option<(u32, Block)>,
@@ -25,7 +25,7 @@ impl SegmentReader {
         &self.segment
     }
 
-    /// All of the block of that number, read now unless it is held.
+    /// Returns the complete block with this number, reading it unless it is cached.
     pub(crate) fn block(&mut self, number: u32) -> Result<&Block, JournalError> {
         if self.block.as_ref().is_none_or(|(cached_block, block)| *cached_block != number || !block.is_complete()) {
             let recycled = self.block.take().map(|(_, block)| block);
@@ -34,7 +34,8 @@ impl SegmentReader {
         self.cached_block(number)
     }
 
-    /// The rows of an account in a block. The block then holds these rows, and may hold no others.
+    /// Returns the rows of an account in a block. Afterwards the cached block contains these rows, but
+    /// possibly no others.
     pub(crate) fn rows_of(&mut self, number: u32, reference: u32) -> Result<Vec<usize>, JournalError> {
         if let Some((_, block)) =
             self.block.as_ref().filter(|(cached_block, block)| *cached_block == number && block.is_complete())
@@ -47,7 +48,7 @@ impl SegmentReader {
         Ok(rows)
     }
 
-    /// The block of that number as it was read last.
+    /// Returns the cached block with this number, as it was last read.
     pub(crate) fn cached_block(&self, number: u32) -> Result<&Block, JournalError> {
         match &self.block {
             Some((cached_block, block)) if *cached_block == number => Ok(block),
@@ -71,7 +72,7 @@ impl SegmentReader {
         Ok(id)
     }
 
-    /// The record in a row of the block that is held, an entry of an account that is known.
+    /// Returns the record in a row of the cached block, given one of its two accounts.
     pub(crate) fn entry_in(
         &mut self,
         number: u32,
@@ -88,14 +89,14 @@ impl SegmentReader {
         Ok(self.cached_block(number)?.record(row, ids[0], ids[1]))
     }
 
-    /// The record in a row of a block.
+    /// Returns the record in a row of a block.
     pub(crate) fn record_in(&mut self, number: u32, row: usize) -> Result<Transfer, JournalError> {
         let [debit, credit] = self.block(number)?.references(row);
         let (debit, credit) = (self.account_id(debit)?, self.account_id(credit)?);
         Ok(self.block(number)?.record(row, debit, credit))
     }
 
-    /// The record at a position, if its id is the one asked for.
+    /// Returns the record at a position if it has the given id.
     pub(crate) fn record_with_id(
         &mut self,
         position: u32,
@@ -105,7 +106,7 @@ impl SegmentReader {
         if self.block(number)?.id(row) == id { self.record_in(number, row).map(Some) } else { Ok(None) }
     }
 
-    /// The record at a position, if it ended the pending transfer asked for.
+    /// Returns the record at a position if it resolved the given pending transfer.
     pub(crate) fn record_with_pending_id(
         &mut self,
         position: u32,

@@ -1,7 +1,8 @@
-//! Pieces: the parts of a file that are read and checked each by itself.
+//! Sections: the parts of a file that are read and checksummed separately.
 //!
-//! On disk a piece is its body and a crc32c (little-endian) over what the piece is and the body: kind, number in
-//! the file, number of the file. A piece in another's place is therefore as damaged as one with a flipped bit.
+//! On disk, a section is its body followed by a little-endian crc32c over the section's identity (kind, index
+//! in the file, file number) and the body. A misdirected section is therefore detected just like a flipped
+//! bit.
 
 use super::bits::{Malformed, SLACK, wide};
 use super::{JournalError, Section};
@@ -9,31 +10,31 @@ use crate::disk::File;
 use std::ops::Range;
 use std::path::Path;
 
-/// Ends every piece.
+/// The size of the checksum that ends every section.
 pub(crate) const CRC_BYTES: usize = 4;
 
-/// Which file a piece belongs to, for its checksum and for faults.
+/// The file that a section belongs to, used for its checksum and in errors.
 #[derive(Clone, Copy)]
 pub(crate) struct SectionFile<'a> {
     pub(crate) file: &'a dyn File,
     pub(crate) path: &'a Path,
-    /// The segment's number; of a run, its first segment's.
+    /// The segment's number; for a run, that of its first segment.
     pub(crate) number: u32,
 }
 
-/// A piece in memory, checked; zeros follow it.
+/// A verified section in memory, padded with zeros.
 pub(crate) struct SectionBody {
     bytes: Vec<u8>,
 }
 
 impl SectionBody {
-    /// The body with the zeros behind it.
+    /// Returns the body, including the zero padding.
     #[inline]
     pub(crate) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 
-    /// Where the zeros begin.
+    /// Returns the offset at which the padding starts.
     pub(crate) fn end(&self) -> usize {
         self.bytes.len() - SLACK
     }
@@ -57,14 +58,14 @@ fn checksum(section: Section, number: u32, body: &[u8]) -> u32 {
     crc32c::crc32c_append(crc32c::crc32c(&identity), body)
 }
 
-/// Appends the checksum of the body that begins at `start`.
+/// Appends the checksum of the body that starts at `start`.
 pub(crate) fn seal(section: Section, number: u32, start: usize, out: &mut Vec<u8>) {
     let crc = checksum(section, number, &out[start..]);
     out.extend_from_slice(&crc.to_le_bytes());
 }
 
 impl SectionFile<'_> {
-    /// Reads and checks the piece in `range`, which the caller knows to lie in the file.
+    /// Reads and verifies the section in `range`, which must be within the file.
     pub(crate) fn read(&self, section: Section, range: &Range<u64>) -> Result<SectionBody, JournalError> {
         let length = usize::try_from(range.end.saturating_sub(range.start)).unwrap_or(0);
         let Some(body) = length.checked_sub(CRC_BYTES) else {
@@ -78,12 +79,12 @@ impl SectionFile<'_> {
         Ok(SectionBody { bytes })
     }
 
-    /// Reads bytes that are still to be checked.
+    /// Reads bytes without verifying them.
     pub(crate) fn read_at(&self, bytes: &mut [u8], start: u64) -> Result<(), JournalError> {
         self.file.read_at(bytes, start).map_err(|source| JournalError::disk(self.path, "reading", source))
     }
 
-    /// Checks a piece that was read with its checksum; `start` is its place in the file.
+    /// Verifies a section that was read together with its checksum. `start` is its offset in the file.
     pub(crate) fn check(&self, section: Section, start: u64, bytes: &[u8]) -> Result<(), JournalError> {
         let Some((body, stored)) = bytes.split_last_chunk::<CRC_BYTES>() else {
             return Err(self.corrupt(section, start, "shorter than its checksum"));
@@ -95,7 +96,7 @@ impl SectionFile<'_> {
         }
     }
 
-    /// Reads and checks the piece at `start` whose body is as long as `out`, without another copy.
+    /// Reads the section at `start` directly into `out`, which has the length of its body, and verifies it.
     pub(crate) fn read_into(&self, section: Section, start: u64, out: &mut [u8]) -> Result<(), JournalError> {
         let mut crc = [0; CRC_BYTES];
         self.read_at(out, start)?;
@@ -108,19 +109,19 @@ impl SectionFile<'_> {
         }
     }
 
-    /// The fault of a piece that is not what was written.
+    /// Creates the error for a corrupt section.
     pub(crate) fn corrupt(&self, section: Section, offset: u64, reason: &'static str) -> JournalError {
         JournalError::Corrupt { file: self.path.to_path_buf(), section, offset, reason }
     }
 
-    /// The fault of a piece whose checksum holds but which says what cannot be.
+    /// Creates the error for a section with a valid checksum but malformed content.
     pub(crate) fn malformed(&self, section: Section, start: u64, malformed: Malformed) -> JournalError {
         let offset = start.saturating_add(u64::try_from(malformed.offset).unwrap_or(0));
         self.corrupt(section, offset, "it says what cannot be")
     }
 }
 
-/// The range between two ends in a list of ends that begins at `start`.
+/// Returns the range at `index`, given a list of end offsets whose first range starts at `start`.
 pub(crate) fn range_of(start: u32, ends: &[u32], index: u32) -> Option<Range<u64>> {
     let end = *ends.get(wide(index))?;
     let range_start = index.checked_sub(1).map_or(Some(start), |previous| ends.get(wide(previous)).copied())?;

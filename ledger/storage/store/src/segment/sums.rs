@@ -1,18 +1,19 @@
-//! What a segment's transfers come to, by ledger and code: so that a sum over years reads a line of each directory and
-//! the blocks at its two ends.
+//! The totals of a segment's transfers by ledger and code, so that a sum over years reads only one line of
+//! each directory and the blocks at the two ends of the range.
 
 use super::bits::{Cursor, Malformed, narrow, put_varint};
 use fen_book::{Amount, Transfer, TransferFlags};
 
-/// The most ledgers and codes that a segment keeps sums of; beyond, its blocks are read.
+/// Maximum number of ledger and code pairs for which a segment stores totals. Beyond that, its blocks must be
+/// read.
 const SUMS_MAX: usize = 64;
 
-/// How often something was done, and what it came to.
+/// A count of transfers and their total.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct Flow {
-    /// How often.
+    /// Number of transfers.
     pub count: u32,
-    /// What it came to, in minor units.
+    /// The total, in minor units.
     pub amount: u128,
 }
 
@@ -24,21 +25,21 @@ impl Flow {
     }
 }
 
-/// The transfers of one ledger and code.
+/// The totals of one ledger and code.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct CodeFlow {
-    /// Currency or asset.
+    /// The currency or asset.
     pub ledger: u32,
     /// The transfers' code.
     pub code: u16,
-    /// What was booked: plain transfers, and what was posted of reserved ones.
+    /// The posted transfers: plain transfers and the posted amounts of pending ones.
     pub posted: Flow,
-    /// What was reserved.
+    /// The pending transfers.
     pub reserved: Flow,
 }
 
 impl CodeFlow {
-    /// The flow of one transfer; `None` for what books and reserves nothing.
+    /// Returns the flow of one transfer, or `None` if it neither posts nor reserves anything.
     pub fn of(ledger: u32, code: u16, flags: TransferFlags, amount: Amount) -> Option<Self> {
         let release_flags = TransferFlags::VOID_PENDING_TRANSFER.with(TransferFlags::EXPIRY);
         let non_money_flags = TransferFlags::BURNED.with(TransferFlags::NON_MONEY);
@@ -63,10 +64,11 @@ impl CodeFlow {
     }
 }
 
-/// The sums of a segment, by rising ledger and code; `None` where there are too many, or one passes 128 bits.
+/// The totals of a segment, sorted by ledger and code. `None` if there are too many or one overflows 128
+/// bits.
 pub(crate) type SegmentSums = Option<Vec<CodeFlow>>;
 
-/// The sums of these records.
+/// Returns the totals of these records.
 pub(crate) fn sums_of(records: &[Transfer]) -> SegmentSums {
     let mut sums: Vec<CodeFlow> = Vec::new();
     let mut last = 0;
@@ -74,7 +76,7 @@ pub(crate) fn sums_of(records: &[Transfer]) -> SegmentSums {
         let flow = CodeFlow::of(record.ledger.get(), record.code.get(), record.flags, record.amount);
         let Some(flow) = flow else { continue };
         let key = (flow.ledger, flow.code);
-        // Most records are of the kind of one just before.
+        // Most records have the same ledger and code as the previous one.
         if sums.get(last).is_none_or(|sum| (sum.ledger, sum.code) != key) {
             last = match sums.binary_search_by_key(&key, |sum| (sum.ledger, sum.code)) {
                 Ok(index) => index,
@@ -107,7 +109,7 @@ pub(crate) fn encode(sums: &SegmentSums, out: &mut Vec<u8>) {
     }
 }
 
-/// Reads what [`encode`] wrote. A segment that was sealed before there were sums has none.
+/// Decodes the output of [`encode`]. A segment sealed before totals were introduced has none.
 pub(crate) fn decode(cursor: &mut Cursor<'_>) -> Result<SegmentSums, Malformed> {
     if cursor.is_at_end() || cursor.byte()? == 0 {
         return Ok(None);

@@ -1,4 +1,4 @@
-//! Chunks for tests and measurements: a small bank made from a seed, with every kind of record in it.
+//! Generates chunks for tests and benchmarks from a small seeded bank that produces every kind of record.
 
 use super::narrow;
 use fen_book::{
@@ -14,7 +14,7 @@ pub(crate) enum Ids {
     Random,
 }
 
-/// A bank that makes chunk after chunk, keeping balances by the plain rules.
+/// A bank that generates consecutive chunks and tracks balances with simple rules.
 pub(crate) struct Bank {
     seed: u64,
     ids: Ids,
@@ -23,7 +23,7 @@ pub(crate) struct Bank {
     next_chunk: u32,
     next_id: u128,
     timestamp: u64,
-    /// Of a hundred records, how many are not plain transfers.
+    /// The percentage of records that are not plain transfers.
     special_percent: u64,
 }
 
@@ -46,7 +46,7 @@ impl Bank {
         }
     }
 
-    /// A splitmix step.
+    /// Advances the splitmix generator.
     pub(crate) fn random(&mut self) -> u64 {
         self.seed = self.seed.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut mixed = self.seed;
@@ -108,7 +108,7 @@ impl Bank {
         Some((record, pending.amount))
     }
 
-    /// The next record, and the reserved amount that it releases.
+    /// Returns the next record and the reserved amount that it releases.
     fn record(&mut self) -> (Transfer, Amount) {
         if self.random() % 100 >= self.special_percent {
             return (self.plain(), Amount::ZERO);
@@ -132,7 +132,7 @@ impl Bank {
         (pending, Amount::ZERO)
     }
 
-    /// Makes the next chunk and the ids of its touched accounts.
+    /// Generates the next chunk and the ids of the accounts that it touches.
     pub(crate) fn chunk(&mut self) -> (Chunk, Vec<AccountId>) {
         let mut chunk = Chunk {
             number: self.next_chunk,
@@ -203,7 +203,7 @@ impl Bank {
     }
 }
 
-/// The records of a chunk by the slot of an account, as positions.
+/// Returns the positions of a chunk's records, grouped by account slot.
 pub(crate) fn positions_by_slot(chunk: &Chunk) -> BTreeMap<u32, Vec<u32>> {
     let mut positions: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
     for (position, slots) in chunk.slots.iter().enumerate() {

@@ -1,4 +1,5 @@
-//! A chunk comes back from its segment record by record and account by account; damage is named.
+//! Tests that every record and account of a chunk round-trips through its segment, and that corruption is
+//! reported.
 
 use super::testing::{Bank, Ids, positions_by_slot};
 use super::*;
@@ -80,7 +81,8 @@ fn timestamp_maps_to_its_position() {
     assert_eq!(segment.position_at_timestamp(Timestamp::ZERO).unwrap(), 0);
 }
 
-/// Reads all that can be read; what comes back must be right, whatever else is damaged.
+/// Reads everything that is readable. Whatever is returned must be correct, even if other sections are
+/// corrupt.
 fn read_all(segment: &Segment, chunk: &Chunk) -> BTreeMap<String, u32> {
     let mut errors = BTreeMap::new();
     for position in (0..narrow(CHUNK_RECORDS)).step_by(BLOCK_RECORDS / 2) {
@@ -137,7 +139,7 @@ fn forged_sections_are_rejected_without_panic() {
         let (start, end) = (usize::try_from(range.start).unwrap(), usize::try_from(range.end).unwrap());
         let mut bytes = good.clone();
         for _ in 0..=bank.random() % 3 {
-            // The first bytes of a piece say most.
+            // The first bytes of a section hold most of its structure.
             let span = if bank.random().is_multiple_of(2) { 48 } else { end - start - 4 };
             let offset = start + usize::try_from(bank.random() % u64::try_from(span).unwrap()).unwrap();
             bytes[offset] = bank.random().to_le_bytes()[0];
@@ -149,7 +151,7 @@ fn forged_sections_are_rejected_without_panic() {
             for position in [700, 768, 800, 1_023, 65_535] {
                 let _ = segment.record(position);
             }
-            // Others each round.
+            // Check different accounts in each round.
             for touch in chunk.touches.iter().skip(round).step_by(1_999) {
                 if let Ok(Some(account)) = segment.opening_of(touch.slot) {
                     let _ = segment.positions_of(&account);

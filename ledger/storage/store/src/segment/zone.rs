@@ -1,18 +1,19 @@
-//! What values a segment holds, so that a question can pass it by without reading it.
+//! The zone map of a segment: the ranges of its values, so that a query can skip the segment without reading
+//! it.
 
 use super::bits::{Cursor, Malformed, narrow, put_varint};
 use super::sums::{self, CodeFlow};
 use fen_book::{QueryFilter, Timestamp, Transfer, TransferId};
 
-/// The most codes or ledgers that a zone lists one by one.
+/// Maximum number of codes or ledgers that a zone lists individually.
 const LISTED_MAX: usize = 16;
 
-/// The smallest and the largest value of a field.
+/// The minimum and maximum value of a field.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Span<T> {
-    /// The smallest.
+    /// The minimum.
     pub min: T,
-    /// The largest.
+    /// The maximum.
     pub max: T,
 }
 
@@ -26,39 +27,39 @@ impl<T: Copy + Ord> Span<T> {
         self.max = self.max.max(value);
     }
 
-    /// Whether the value lies between the two.
+    /// Returns whether the value is within the range, inclusive.
     pub fn contains(&self, value: T) -> bool {
         self.min <= value && value <= self.max
     }
 }
 
-/// The spans of a segment's transfers (burned ids and expiries count for stamps and ids only).
+/// The value ranges of a segment's transfers. Burned ids and expiries count only towards timestamps and ids.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Zone {
-    /// Of all records.
+    /// The range of timestamps of all records.
     pub timestamps: Span<Timestamp>,
-    /// Of all records that have an id.
+    /// The range of ids of all records that have one.
     pub ids: Option<Span<TransferId>>,
-    /// How many of the records are transfers.
+    /// Number of records that are transfers.
     pub transfers: u32,
-    /// The fields that can be asked for.
+    /// The ranges of the queryable fields.
     pub fields: Option<Fields>,
-    /// What the transfers come to, by rising ledger and code; `None` where there are too many to keep.
+    /// The transfers' totals, sorted by ledger and code; `None` if there are too many to store.
     pub sums: Option<Vec<CodeFlow>>,
 }
 
-/// The spans of the fields that a query can name.
+/// The value ranges of the fields that a query can filter on.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Fields {
-    /// The client's own.
+    /// The range of the 128-bit user data.
     pub user_data_128: Span<u128>,
-    /// The client's own.
+    /// The range of the 64-bit user data.
     pub user_data_64: Span<u64>,
-    /// The client's own.
+    /// The range of the 32-bit user data.
     pub user_data_32: Span<u32>,
-    /// Every ledger, rising; `None` where they are more than sixteen.
+    /// All ledgers in ascending order; `None` if there are more than sixteen.
     pub ledgers: Option<Vec<u32>>,
-    /// Every code, rising; `None` where they are more than sixteen.
+    /// All codes in ascending order; `None` if there are more than sixteen.
     pub codes: Option<Vec<u32>>,
 }
 
@@ -75,7 +76,7 @@ fn add_to_list(listed: &mut Option<Vec<u32>>, value: u32) {
 }
 
 impl Zone {
-    /// The zone of these records, of which there is at least one.
+    /// Computes the zone of these records, of which there must be at least one.
     pub(crate) fn of(records: &[Transfer]) -> Self {
         let first = records.first().expect("a segment has records");
         let mut zone =
@@ -94,7 +95,7 @@ impl Zone {
         zone
     }
 
-    /// Whether a transfer of the segment may pass the filter; `false` is certain.
+    /// Returns whether a transfer in the segment may match the filter; `false` is definite.
     pub fn may_match(&self, filter: &QueryFilter) -> bool {
         let Some(fields) = &self.fields else { return false };
         timestamps_overlap(&self.timestamps, filter.timestamp_min, filter.timestamp_max)
@@ -136,7 +137,7 @@ impl Zone {
     }
 }
 
-/// Whether a span of stamps and a filter's bounds (inclusive, zero is none) have a stamp in common.
+/// Returns whether a timestamp range overlaps a filter's inclusive bounds, where zero means unbounded.
 pub(crate) fn timestamps_overlap(timestamps: &Span<Timestamp>, min: Timestamp, max: Timestamp) -> bool {
     timestamps.max >= min && (max.is_zero() || timestamps.min <= max)
 }
@@ -177,7 +178,7 @@ impl Fields {
             put_varint(value, out);
         }
         for listed in [&self.ledgers, &self.codes] {
-            // Zero stands for "too many to list": a zone with a transfer lists at least one.
+            // Zero means "too many to list": a zone with a transfer always lists at least one.
             let values = listed.as_deref().unwrap_or_default();
             out.push(u8::try_from(values.len()).expect("sixteen at most are listed"));
             for value in values {

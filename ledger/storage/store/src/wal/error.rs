@@ -1,38 +1,38 @@
-//! What can be wrong with a log, and what to do.
+//! Errors of the write-ahead log, with their remedies.
 
 use std::io;
 use thiserror::Error;
 
-/// A broken log, or a broken disk below it.
+/// An error of the log or of its underlying disk.
 #[derive(Debug, Error)]
 pub enum WalError {
-    /// Bytes that were durable once are not what was written.
+    /// Bytes that were once durable differ from what was written.
     #[error(
         "{file} is damaged at byte {offset}: {reason}. Nothing was changed. Restore this node from its peers or from a \
          backup; do not edit or remove the file"
     )]
     Corrupt {
-        /// Which file.
+        /// The corrupt file.
         file: String,
-        /// Where in it.
+        /// The byte offset of the corruption.
         offset: u64,
-        /// What is wrong there.
+        /// The check that failed.
         reason: &'static str,
     },
-    /// A segment between others is not there.
+    /// A segment between other segments is missing.
     #[error(
         "{file} is missing, though parts of the log before and after it exist: put it back, or restore this node"
     )]
     Missing {
-        /// Which file.
+        /// The missing file.
         file: String,
     },
     /// The log was written by a newer release.
     #[error("{file} has format version {found}, this release knows up to {supported}: start the newer release")]
     NewerFormat {
-        /// Which file.
+        /// The file.
         file: String,
-        /// Its version.
+        /// The file's format version.
         found: u32,
         /// The newest version that this release reads.
         supported: u32,
@@ -40,67 +40,68 @@ pub enum WalError {
     /// The file belongs to another log.
     #[error("{file} belongs to log {found:016x}, not to {expected:016x}: these are another ledger's files")]
     Foreign {
-        /// Which file.
+        /// The file.
         file: String,
-        /// The identity in it.
+        /// The identity stored in the file.
         found: u64,
-        /// The identity asked for.
+        /// The expected identity.
         expected: u64,
     },
-    /// A body beyond the limit; nothing was staged.
+    /// A body exceeds the size limit. Nothing was staged.
     #[error("a body of {bytes} bytes is beyond the limit of {limit}: split the batch")]
     TooLarge {
-        /// Its length.
+        /// The body's length.
         bytes: usize,
         /// The limit.
         limit: usize,
     },
-    /// No room for another segment. Nothing was staged and the log is whole: try again when there is room.
+    /// There is no disk space for another segment. Nothing was staged and the log is intact, so the call can
+    /// be retried once space is available.
     #[error(
         "the disk is full: the log needs {bytes} bytes for another segment ({source}); make room and try again"
     )]
     Full {
-        /// How much is needed.
+        /// Number of bytes needed.
         bytes: u64,
-        /// What the disk said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// The disk failed.
+    /// A disk operation failed.
     #[error("{operation} {file} failed: {source}")]
     Disk {
-        /// Which file.
+        /// The file.
         file: String,
-        /// What was being done to it.
+        /// The operation that failed.
         operation: &'static str,
-        /// What the disk said.
+        /// The underlying I/O error.
         source: io::Error,
     },
-    /// An earlier write or sync failed, so nothing is certain any more.
+    /// An earlier write or sync failed, so the state on disk is unknown.
     #[error("the log has stopped after a fault ({cause}): restart the node; it recovers what was durable")]
     Poisoned {
-        /// That fault.
+        /// The earlier error.
         cause: String,
     },
     /// The segment of a position has been released.
     #[error("segment {segment} of the log has been released")]
     Released {
-        /// Its number.
+        /// The segment's number.
         segment: u64,
     },
-    /// The callback that recovery showed a frame to refused it.
+    /// The recovery callback rejected a frame.
     #[error("{file}, frame at byte {offset}: {reason}")]
     Rejected {
-        /// Which file.
+        /// The file.
         file: String,
-        /// Where in it.
+        /// The byte offset of the frame.
         offset: u64,
-        /// Why.
+        /// The reason for the rejection.
         reason: String,
     },
-    /// The options contradict each other.
+    /// The options are inconsistent.
     #[error("a log cannot be laid out so: {rule}")]
     InvalidOptions {
-        /// The rule that is broken.
+        /// The rule that is violated.
         rule: &'static str,
     },
 }

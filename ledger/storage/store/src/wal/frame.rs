@@ -1,26 +1,26 @@
-//! Frames: 64 bytes of header, then the body, padded with zeros to a multiple of 64.
+//! Frames: a 64-byte header, then the body, zero-padded to a multiple of 64 bytes.
 
 use super::{BODY_BYTES_MAX, Control, Entry, RecoveredFrame, GroupId, LogIndex, Position, SegmentNumber};
 use fen_book::Timestamp;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The size of a frame's header, and what frames are aligned to.
+/// The size of a frame's header, which is also the alignment of frames.
 pub(super) const HEADER_BYTES: usize = 64;
 
-/// The largest frame.
+/// Maximum size of a frame.
 pub(super) const FRAME_BYTES_MAX: usize = frame_bytes(BODY_BYTES_MAX);
 
-/// The bytes that a frame with such a body takes.
+/// Returns the size of a frame with a body of this length.
 pub(super) const fn frame_bytes(body: usize) -> usize {
     HEADER_BYTES + body.next_multiple_of(HEADER_BYTES)
 }
 
-/// What the log checks bodies with (CRC-32C, Castagnoli).
+/// Returns the checksum that the log uses for bodies (CRC-32C, Castagnoli).
 pub fn checksum_of(body: &[u8]) -> u32 {
     crc32c::crc32c(body)
 }
 
-/// What a frame is. The numbers are on disk.
+/// The type of a frame. The numbers are part of the on-disk format.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub(super) enum FrameType {
@@ -29,9 +29,9 @@ pub(super) enum FrameType {
     Truncate = 3,
     Purge = 4,
     Forget = 5,
-    /// The first frame of a life, where it goes on in the segment of the life before.
+    /// The first frame of an epoch that continues in the previous epoch's segment.
     Start = 6,
-    /// Nothing but the proof that the batch before was complete.
+    /// A marker that only proves that the previous batch was complete.
     Settled = 7,
 }
 
@@ -55,11 +55,11 @@ impl FrameType {
     }
 }
 
-/// A frame's header, as it lies on disk, little-endian.
+/// A frame's header in its on-disk, little-endian layout.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(super) struct Header {
-    /// Over the log's identity and all that follows here.
+    /// The checksum of the log's identity and all following header fields.
     checksum: u32,
     pub(super) body_checksum: u32,
     pub(super) segment: u64,
@@ -72,13 +72,13 @@ pub(super) struct Header {
     pub(super) epoch: u32,
     kind: u16,
     class: u8,
-    /// 1 on a batch's last frame, else 0.
+    /// 1 on the last frame of a batch, otherwise 0.
     last: u8,
 }
 
 const _: () = assert!(size_of::<Header>() == HEADER_BYTES);
 
-/// When a frame was written: the life of the log and the batch, in this order.
+/// The point at which a frame was written: the log's epoch and the batch, compared in that order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct WritePoint {
     pub(super) epoch: u32,
@@ -104,7 +104,7 @@ impl Header {
         }
     }
 
-    /// A mark without a body: [`Class::Start`] or [`Class::Settled`].
+    /// Creates a marker without a body: [`FrameType::Start`] or [`FrameType::Settled`].
     pub(super) fn mark(class: FrameType) -> Self {
         Self::blank(class)
     }
@@ -135,7 +135,7 @@ impl Header {
         }
     }
 
-    /// Fills in the place and the body's length and checksum. [`Self::seal`] comes after.
+    /// Fills in the frame's location and the body's length and checksum. Call [`Self::seal`] afterwards.
     pub(super) fn set_location(&mut self, segment: SegmentNumber, write_point: WritePoint, body: &[u8]) {
         assert!(body.len() <= BODY_BYTES_MAX, "a body has passed its limit's check");
         self.length = u32::try_from(body.len()).unwrap_or(u32::MAX);
@@ -161,7 +161,7 @@ impl Header {
         self.class == FrameType::Start.number()
     }
 
-    /// Computes the checksum, for a log of this identity.
+    /// Computes the checksum for a log with this identity.
     pub(super) fn seal(&mut self, identity: u64) {
         self.checksum = self.expected_checksum(identity);
     }
@@ -170,11 +170,11 @@ impl Header {
         crc32c::crc32c_append(crc32c::crc32c(&identity.to_le_bytes()), &self.as_bytes()[size_of::<u32>()..])
     }
 
-    /// The header at the beginning of `bytes`, if it is one of this log and segment and keeps all limits. The body is not
-    /// looked at.
+    /// Decodes the header at the start of `bytes`, if it belongs to this log and segment and is within all
+    /// limits. The body is not examined.
     pub(super) fn decode(bytes: &[u8], identity: u64, segment: SegmentNumber) -> Option<Self> {
         let (header, _) = Self::read_from_prefix(bytes).ok()?;
-        // The segment first: it tells nearly all that is not a frame, at no cost.
+        // Check the segment first: it cheaply rules out almost everything that is not a frame.
         let is_valid = header.segment == segment.get()
             && header.checksum == header.expected_checksum(identity)
             && header.last <= 1
@@ -182,17 +182,17 @@ impl Header {
         (is_valid && FrameType::of(header.class).is_some()).then_some(header)
     }
 
-    /// The body's length.
+    /// Returns the body's length.
     pub(super) fn body_bytes(&self) -> usize {
         usize::try_from(self.length).unwrap_or(usize::MAX)
     }
 
-    /// The frame's length.
+    /// Returns the frame's length.
     pub(super) fn frame_bytes(&self) -> usize {
         frame_bytes(self.body_bytes())
     }
 
-    /// Where this frame lies, if it begins at `offset`.
+    /// Returns the position of this frame if it starts at `offset`.
     pub(super) fn position(&self, offset: u64) -> Position {
         Position {
             segment: SegmentNumber::new(self.segment),
@@ -201,7 +201,7 @@ impl Header {
         }
     }
 
-    /// What the frame says to others than the log itself; `None` for its own marks.
+    /// Returns the frame as reported to the log's users, or `None` for the log's internal markers.
     pub(super) fn to_recovered<'a>(&self, body: &'a [u8]) -> Option<RecoveredFrame<'a>> {
         let group = GroupId::new(self.group);
         let index = LogIndex::new(self.index);
@@ -269,7 +269,7 @@ mod tests {
             prop_assert_eq!(Header::decode(&bytes, IDENTITY, SEGMENT), None);
         }
 
-        /// Whatever a well-formed checksum covers, the limits hold.
+        /// The limits are enforced even if the checksum is valid.
         #[test]
         fn limits_apply_even_with_a_valid_checksum(fields in proptest::collection::vec(any::<u8>(), HEADER_BYTES)) {
             let mut header = Header::read_from_bytes(&fields).unwrap();

@@ -1,41 +1,42 @@
-//! Where each group's entries lie: an index in memory over the log, built while it is recovered and kept beside it.
+//! An in-memory index of the location of each group's log entries. It is built during recovery and maintained
+//! alongside the log.
 
 use super::{Control, Entry, RecoveredFrame, GroupId, LogIndex, Position, SegmentNumber};
 use std::collections::{BTreeMap, VecDeque};
 use thiserror::Error;
 
-/// Where an entry lies, and its term.
+/// The position and term of an entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct EntryLocation {
-    /// Where.
+    /// The entry's position in the log.
     pub position: Position,
-    /// The term it was proposed in.
+    /// The term in which the entry was proposed.
     pub term: u64,
 }
 
-/// An entry that does not follow the one before it in its group.
+/// An error for an entry that does not directly follow the previous entry of its group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
 #[error("group {group}: entry {found} came where {expected} must follow")]
 pub struct IndexError {
-    /// Whose log.
+    /// The group whose log has the gap.
     pub group: GroupId,
-    /// The index that must come next.
+    /// The index that was expected next.
     pub expected: LogIndex,
-    /// The one that came.
+    /// The index that was found.
     pub found: LogIndex,
 }
 
-/// One group's entries, without gaps.
+/// The contiguous entries of one group.
 #[derive(Default)]
 struct Group {
-    /// The index of the first in `placed`.
+    /// The log index of the first element of `locations`.
     first: u64,
     locations: VecDeque<EntryLocation>,
     purged: Option<(LogIndex, u64)>,
 }
 
 impl Group {
-    /// The index that an entry must have to follow; `None` for any.
+    /// Returns the index that the next entry must have, or `None` if any index is allowed.
     fn next(&self) -> Option<u64> {
         if self.locations.is_empty() {
             return self.purged.map(|(index, _)| index.get() + 1);
@@ -53,19 +54,19 @@ impl Group {
     }
 }
 
-/// The entries of all groups.
+/// The index of the entries of all groups.
 #[derive(Default)]
 pub struct GroupIndex {
     groups: BTreeMap<GroupId, Group>,
 }
 
 impl GroupIndex {
-    /// No groups.
+    /// Creates an empty index.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// Takes in a frame that recovery shows.
+    /// Applies a frame reported by recovery.
     pub fn observe(&mut self, position: Position, found: &RecoveredFrame<'_>) -> Result<(), IndexError> {
         match *found {
             RecoveredFrame::Entry(Entry { group, index, term, .. }) => {
@@ -79,8 +80,8 @@ impl GroupIndex {
         Ok(())
     }
 
-    /// Adds a group's next entry. The first one of a group of which nothing is known may have any index. What was
-    /// purged already is passed over: it may come again when older segments are read.
+    /// Adds a group's next entry. The first entry of an unknown group may have any index. Entries that were
+    /// already purged are skipped, because they can reappear when older segments are read.
     pub fn insert(&mut self, group: GroupId, index: LogIndex, location: EntryLocation) -> Result<(), IndexError> {
         let entries = self.groups.entry(group).or_default();
         if entries.purged.is_some_and(|(up_to, _)| index <= up_to) {
@@ -99,35 +100,35 @@ impl GroupIndex {
         Ok(())
     }
 
-    /// Where an entry lies.
+    /// Returns the location of an entry.
     pub fn get(&self, group: GroupId, index: LogIndex) -> Option<EntryLocation> {
         let entries = self.groups.get(&group)?;
         entries.locations.get(entries.offset_of(index)?).copied()
     }
 
-    /// The first entry of a group.
+    /// Returns the first entry of a group.
     pub fn first(&self, group: GroupId) -> Option<(LogIndex, EntryLocation)> {
         let entries = self.groups.get(&group)?;
         Some((entries.index_at(0), *entries.locations.front()?))
     }
 
-    /// The last entry of a group.
+    /// Returns the last entry of a group.
     pub fn last(&self, group: GroupId) -> Option<(LogIndex, EntryLocation)> {
         let entries = self.groups.get(&group)?;
         Some((entries.index_at(entries.locations.len().checked_sub(1)?), *entries.locations.back()?))
     }
 
-    /// Up to where a group was purged, and the term there.
+    /// Returns the index and term up to which a group was purged.
     pub fn purged(&self, group: GroupId) -> Option<(LogIndex, u64)> {
         self.groups.get(&group)?.purged
     }
 
-    /// The groups of which anything is known.
+    /// Returns all known groups.
     pub fn groups(&self) -> impl Iterator<Item = GroupId> {
         self.groups.keys().copied()
     }
 
-    /// Drops a group's entries from `from` on.
+    /// Removes a group's entries from `from` onwards.
     pub fn truncate(&mut self, group: GroupId, from: LogIndex) {
         if let Some(entries) = self.groups.get_mut(&group) {
             let retained = from.get().saturating_sub(entries.first);
@@ -135,7 +136,8 @@ impl GroupIndex {
         }
     }
 
-    /// Drops a group's entries up to `up_to`; the next one, if none is left, follows there. Purging never goes back.
+    /// Removes a group's entries up to `up_to`. If none remains, the next entry must follow that index. The
+    /// purge point never moves backwards.
     pub fn purge(&mut self, group: GroupId, up_to: LogIndex, term: u64) {
         let entries = self.groups.entry(group).or_default();
         if entries.purged.is_some_and(|(purged_up_to, _)| purged_up_to >= up_to) {
@@ -148,12 +150,12 @@ impl GroupIndex {
         entries.first += removed as u64;
     }
 
-    /// Drops a group.
+    /// Removes a group.
     pub fn remove_group(&mut self, group: GroupId) {
         self.groups.remove(&group);
     }
 
-    /// The oldest segment in which an entry of any group lies: those before may be released.
+    /// Returns the oldest segment that holds an entry of any group. Earlier segments can be released.
     pub fn oldest_segment(&self) -> Option<SegmentNumber> {
         self.groups
             .values()

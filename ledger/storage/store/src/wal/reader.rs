@@ -1,4 +1,4 @@
-//! Reading single entries back, by position, from any thread, beside the writer.
+//! Reads individual entries by position, from any thread, concurrently with the writer.
 
 use super::frame::{HEADER_BYTES, Header, checksum_of};
 use super::segment::name_of;
@@ -20,7 +20,7 @@ impl Segments {
         self.0.read().unwrap_or_else(PoisonError::into_inner).get(&segment).cloned()
     }
 
-    /// Takes out the oldest segment, if it is below `before`.
+    /// Removes and returns the oldest segment if it is below `before`.
     pub(super) fn pop_below(&self, before: SegmentNumber) -> Option<(SegmentNumber, Arc<dyn File>)> {
         let mut segments = self.0.write().unwrap_or_else(PoisonError::into_inner);
         let oldest = segments.first_entry()?;
@@ -28,26 +28,26 @@ impl Segments {
     }
 }
 
-/// Reads entries of a log; clones share its files.
+/// A reader of log entries. Clones share the same files.
 #[derive(Clone)]
 pub struct WalReader {
     segments: Segments,
     identity: u64,
 }
 
-/// An entry with the memory that it lies in. Its body begins at an address that is a multiple of 64.
+/// An entry together with the buffer that holds it. Its body is aligned to 64 bytes.
 pub struct StoredEntry {
     header: Header,
     frame: Blocks,
 }
 
 impl StoredEntry {
-    /// The body.
+    /// Returns the body.
     pub fn body(&self) -> &[u8] {
         &self.frame.as_slice()[HEADER_BYTES..]
     }
 
-    /// The entry; `None` if the position was a control's.
+    /// Returns the entry, or `None` if the position held a control frame.
     pub fn entry(&self) -> Option<Entry<'_>> {
         match self.header.to_recovered(self.body())? {
             RecoveredFrame::Entry(entry) => Some(entry),
@@ -70,7 +70,8 @@ impl WalReader {
     /// Reads and verifies the frame at `position`, which must have been committed.
     ///
     /// # Errors
-    /// [`WalFault::Released`] where the segment is gone, [`WalFault::Damaged`] where other bytes lie there.
+    /// Returns [`WalError::Released`] if the segment no longer exists, or [`WalError::Corrupt`] if the bytes
+    /// at the position are not the expected frame.
     pub fn read(&self, position: Position) -> Result<StoredEntry, WalError> {
         let name = name_of(position.segment);
         let released = || WalError::Released { segment: position.segment.get() };
@@ -89,7 +90,7 @@ impl WalReader {
             Some(_) => "the body fails its checksum",
             None => "the frame's header fails its checksum",
         };
-        // The file may have been released and written again since it was looked up: that is no damage.
+        // The file may have been released and reused since the lookup, which is not corruption.
         match self.segments.get(position.segment) {
             Some(_) => Err(WalError::Corrupt { file: name, offset, reason }),
             None => Err(released()),

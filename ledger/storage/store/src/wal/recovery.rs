@@ -1,44 +1,44 @@
-//! Reading a segment from its first batch to its end, showing each frame, in bounded memory.
+//! Scans a segment from its first batch to its end in bounded memory, and passes each frame to a visitor.
 //!
-//! All segments but the last must be whole up to where their successor says they ended. The last one ends at the
-//! first place where no frame of the right life and batch lies; whether that is the end, a torn tail or damage is
-//! told by what comes after (see [`Walk::check_tail`]).
+//! Every segment except the last must be intact up to the end offset recorded by its successor. The last one
+//! ends at the first position without a frame of the expected epoch and batch. The bytes after it determine
+//! whether that is a clean end, a torn tail or corruption (see [`SegmentScanner::check_tail`]).
 
 use super::frame::{FRAME_BYTES_MAX, HEADER_BYTES, Header, WritePoint, checksum_of};
 use super::segment::{FIRST_BATCH, SegmentInfo, name_of};
 use super::{RecoveredFrame, Position, SegmentNumber, WalError};
 use crate::disk::{BLOCK_BYTES, Blocks, File};
 
-/// How much is read at once.
+/// The number of bytes read at a time.
 const CHUNK_BYTES: usize = 4 << 20;
 
 const _: () =
     assert!(CHUNK_BYTES >= FRAME_BYTES_MAX + BLOCK_BYTES, "any frame fits a chunk, wherever it begins");
 
-/// A block that was never written.
+/// The content of a block that was never written.
 static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
 
-/// What opening a log has found.
+/// The result of opening a log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Recovery {
-    /// The oldest segment read.
+    /// The oldest segment that was read.
     pub first: SegmentNumber,
-    /// The segment that is written now.
+    /// The segment that is now being written.
     pub last: SegmentNumber,
-    /// How many frames were shown.
+    /// The number of frames visited.
     pub frames: u64,
-    /// How many bytes of body they had.
+    /// The total size of their bodies in bytes.
     pub bytes: u64,
-    /// Where a commit that was never answered had been torn and was cut off, if one was.
+    /// The position at which a torn, unacknowledged commit was truncated, if any.
     pub torn: Option<Position>,
-    /// Whether there was no log before.
+    /// Whether the log was newly created.
     pub created: bool,
 }
 
-/// A callback that sees the frames; a refusal stops the opening.
+/// A callback that receives each frame. Returning an error aborts the open.
 pub(super) type FrameVisitor<'a> = dyn FnMut(Position, RecoveredFrame<'_>) -> Result<(), String> + 'a;
 
-/// A window on a file, moved along it in large reads.
+/// A sliding window over a file, advanced with large reads.
 struct Window<'a> {
     file: &'a dyn File,
     name: &'a str,
@@ -55,7 +55,8 @@ impl<'a> Window<'a> {
         Ok(Self { file, name, size, chunk: Blocks::zeroed(chunk_bytes), start: 0, filled: 0 })
     }
 
-    /// The bytes there, or `None` beyond the file's end. Their address is as aligned as `offset`, up to a block.
+    /// Returns the bytes at `offset`, or `None` beyond the end of the file. Their address has the same
+    /// alignment as `offset`, up to the block size.
     fn view(&mut self, offset: u64, length: usize) -> Result<Option<&[u8]>, WalError> {
         let Some(end) = offset.checked_add(length as u64).filter(|end| *end <= self.size) else {
             return Ok(None);
@@ -69,7 +70,7 @@ impl<'a> Window<'a> {
 }
 
 impl Window<'_> {
-    /// Reads what follows from `start` on; what is there already is kept.
+    /// Moves the window to `start`, keeping any bytes that are already buffered.
     fn move_to(&mut self, start: u64) -> Result<(), WalError> {
         let chunk = self.chunk.as_mut_slice();
         let advance = start.checked_sub(self.start).and_then(|advance| usize::try_from(advance).ok());
@@ -87,24 +88,24 @@ impl Window<'_> {
     }
 }
 
-/// A way through one segment.
+/// A sequential scan of one segment.
 pub(super) struct SegmentScanner<'a> {
     window: Window<'a>,
     identity: u64,
     opening: SegmentInfo,
-    /// Where the next frame should be.
+    /// The expected offset of the next frame.
     pub(super) offset: u64,
-    /// The life and batch of the last frame; at first the batch before the segment's first.
+    /// The epoch and batch of the last frame. Initially, the batch before the segment's first.
     pub(super) when: WritePoint,
-    /// Whether the last frame's batch goes on.
+    /// Whether the last frame's batch has more frames.
     pub(super) is_mid_batch: bool,
-    /// Where the last frame's batch begins.
+    /// The offset at which the last frame's batch starts.
     pub(super) batch_start: u64,
     frames: u64,
     bytes: u64,
 }
 
-/// What lies at a place.
+/// The result of reading at an offset.
 enum FrameRead {
     Frame(Header),
     Invalid(&'static str),
@@ -132,7 +133,7 @@ impl<'a> SegmentScanner<'a> {
         })
     }
 
-    /// Adds what was shown to a report.
+    /// Adds the visited frames and bytes to a report.
     pub(super) fn add_totals_to(&self, recovery: &mut Recovery) {
         recovery.frames += self.frames;
         recovery.bytes += self.bytes;
@@ -142,7 +143,7 @@ impl<'a> SegmentScanner<'a> {
         WalError::Corrupt { file: name_of(self.opening.segment), offset, reason }
     }
 
-    /// Shows all frames up to `end`, where the next segment says that this one ended.
+    /// Visits all frames up to `end`, the end offset that the next segment records for this one.
     pub(super) fn scan_to(&mut self, end: u64, visit: &mut FrameVisitor<'_>) -> Result<(), WalError> {
         while self.offset < end {
             match self.next()? {
@@ -156,7 +157,7 @@ impl<'a> SegmentScanner<'a> {
         Ok(())
     }
 
-    /// Shows all frames there are, and says where a torn tail was, if there is one.
+    /// Visits all frames and returns the position of a torn tail, if there is one.
     pub(super) fn scan_to_tail(&mut self, visit: &mut FrameVisitor<'_>) -> Result<Option<Position>, WalError> {
         loop {
             match self.next()? {
@@ -166,12 +167,12 @@ impl<'a> SegmentScanner<'a> {
         }
     }
 
-    /// The batch of the next frame, if there is one.
+    /// Returns the expected epoch and batch of the next frame.
     fn expected(&self) -> WritePoint {
         WritePoint { epoch: self.when.epoch, batch: self.when.batch + u64::from(!self.is_mid_batch) }
     }
 
-    /// Reads and checks the frame at the present offset.
+    /// Reads and verifies the frame at the current offset.
     fn next(&mut self) -> Result<FrameRead, WalError> {
         let (offset, expected, identity) = (self.offset, self.expected(), self.identity);
         let segment = self.opening.segment;
@@ -197,7 +198,7 @@ impl<'a> SegmentScanner<'a> {
         Ok(FrameRead::Frame(header))
     }
 
-    /// Shows the frame at the present offset, which [`Self::next`] has found good, and steps over it.
+    /// Visits the frame at the current offset, which [`Self::next`] has verified, and advances past it.
     fn visit_frame(&mut self, header: &Header, visit: &mut FrameVisitor<'_>) -> Result<(), WalError> {
         let offset = self.offset;
         if !self.is_mid_batch {
@@ -221,16 +222,16 @@ impl<'a> SegmentScanner<'a> {
         })
     }
 
-    /// Looks at what lies behind the last good frame. A frame of a *later* batch proves that the missing one was
-    /// durable, so something was lost; frames of the missing batch itself, or none at all, are what a power cut in
-    /// the middle of a commit may leave.
+    /// Examines the bytes after the last valid frame. A frame of a *later* batch proves that the missing
+    /// batch was durable, so data was lost. Frames of the missing batch itself, or no frames at all, are
+    /// consistent with a power failure during a commit.
     fn check_tail(&mut self) -> Result<Option<Position>, WalError> {
         let expected = self.expected();
         let mut torn = self.is_mid_batch;
         let mut offset = self.offset;
         loop {
             let (identity, segment) = (self.identity, self.opening.segment);
-            // Most of a segment was never written: that goes by the block.
+            // Most of a segment was never written, so skip zeroed space a block at a time.
             let block = if offset.is_multiple_of(ZEROS.len() as u64) {
                 self.window.view(offset, ZEROS.len())?
             } else {

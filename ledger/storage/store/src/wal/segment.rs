@@ -1,39 +1,39 @@
-//! Segment files: their names and the block that each begins with.
+//! Segment files: their names and their header block.
 
 use super::frame::WritePoint;
 use super::{SegmentNumber, WalError, WalOptions};
 use crate::disk::{BLOCK_BYTES, Blocks, File};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The format that this release writes, and the newest that it reads.
+/// The format version that this release writes, which is also the newest that it can read.
 pub(super) const VERSION: u32 = 1;
 
 const MAGIC: [u8; 8] = *b"FEN-WAL\n";
 
-/// Where the first batch of a segment begins.
+/// The offset of the first batch in a segment.
 pub(super) const FIRST_BATCH: u64 = BLOCK_BYTES as u64;
 
-/// The largest segment: offsets in it fit [`Position::offset`](super::Position::offset) with room to spare.
+/// The maximum segment size. Its offsets fit comfortably in [`Position::offset`](super::Position::offset).
 const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 
-/// The file name of a segment; their order is that of the numbers.
+/// Returns the file name of a segment. The names sort in numeric order.
 pub(super) fn name_of(segment: SegmentNumber) -> String {
     format!("{:020}.wal", segment.get())
 }
 
-/// The segment that bears a name, if one does.
+/// Returns the segment number if `name` is a segment's file name.
 pub(super) fn number_of(name: &str) -> Option<SegmentNumber> {
     let number = SegmentNumber::new(name.strip_suffix(".wal")?.parse().ok()?);
     (name_of(number) == name).then_some(number)
 }
 
-/// What a segment's first block says, little-endian; the rest of the block is zeros.
+/// The little-endian header in a segment's first block. The rest of the block is zeros.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 struct Header {
     magic: [u8; 8],
     version: u32,
-    /// Over all that follows.
+    /// The checksum of all following fields.
     checksum: u32,
     identity: u64,
     segment: u64,
@@ -47,20 +47,20 @@ struct Header {
 const CHECKSUM_FROM: usize = 16;
 const _: () = assert!(size_of::<Header>() == 64);
 
-/// What opens a segment.
+/// The decoded header of a segment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct SegmentInfo {
     pub(super) segment: SegmentNumber,
-    /// How far batches may reach.
+    /// The offset up to which batches may extend.
     pub(super) bytes: u64,
-    /// Where the valid part of the segment before ends; zero for the very first.
+    /// The end of the valid part of the previous segment, or zero for the very first segment.
     pub(super) previous_end: u64,
-    /// Of the first batch in this segment.
+    /// The epoch and batch number of the first batch in this segment.
     pub(super) when: WritePoint,
 }
 
 impl SegmentInfo {
-    /// The first block.
+    /// Encodes the first block.
     pub(super) fn encode(&self, identity: u64) -> Blocks {
         let mut header = Header {
             magic: MAGIC,
@@ -80,7 +80,7 @@ impl SegmentInfo {
         block
     }
 
-    /// Reads the opening of the file that bears `segment`'s name.
+    /// Reads the header of the file for `segment`.
     pub(super) fn read(file: &dyn File, segment: SegmentNumber, identity: u64) -> Result<Self, WalError> {
         let read_error = |source| WalError::disk(&name_of(segment), "reading")(source);
         let size = usize::try_from(file.size().map_err(read_error)?).unwrap_or(usize::MAX);
@@ -90,7 +90,7 @@ impl SegmentInfo {
         Self::decode(bytes, segment, identity)
     }
 
-    /// Reads the beginning of the file that bears `segment`'s name.
+    /// Decodes the first bytes of the file for `segment`.
     pub(super) fn decode(block: &[u8], segment: SegmentNumber, identity: u64) -> Result<Self, WalError> {
         let file = name_of(segment);
         let corrupt = |reason| WalError::Corrupt { file: file.clone(), offset: 0, reason };
@@ -120,7 +120,7 @@ impl SegmentInfo {
     }
 }
 
-/// Refuses options that no log can be laid out with.
+/// Rejects options that do not describe a valid log layout.
 pub(super) fn check(options: &WalOptions) -> Result<(), WalError> {
     let block = BLOCK_BYTES as u64;
     let rule = |rule| Err(WalError::InvalidOptions { rule });

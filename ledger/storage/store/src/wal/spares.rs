@@ -1,8 +1,9 @@
-//! Empty segment files in reserve: released ones for another life, and new ones written with zeros ahead of need.
+//! A pool of spare segment files: released segments for reuse, and new files zero-filled in advance.
 //!
-//! Overwriting space that was written before is several times faster than first writes to reserved space, because
-//! the file system need not note each piece as written. So new files are filled in the background (by a thread
-//! beside the log's), and the log makes one itself, reserved but unwritten, only when it finds none.
+//! Overwriting previously written space is several times faster than first writes to preallocated space,
+//! because the file system does not have to mark each extent as written. New files are therefore zero-filled
+//! by a background thread. The log creates a preallocated but unwritten file itself only if the pool is
+//! empty.
 
 use super::{WalError, WalOptions};
 use crate::background::{WRITE_CHUNK_BYTES, write_with_pauses};
@@ -13,7 +14,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const PREFIX: &str = "spare-";
 
-/// The reserve of a log, shared with it; any thread may fill it.
+/// The pool of spare files, shared with the log. Any thread can fill it.
 pub struct Spares {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
@@ -23,18 +24,18 @@ pub struct Spares {
 
 struct Pool {
     ready: Vec<Spare>,
-    /// The number in the next spare's name.
+    /// The number for the next spare's name.
     next: u64,
 }
 
-/// A file of the right size with nothing of worth in it.
+/// A file of the segment size whose content can be overwritten.
 pub(super) struct Spare {
     pub(super) name: String,
     pub(super) file: Arc<dyn File>,
     pub(super) space: Space,
 }
 
-/// Whether a spare's space was written before, or only belongs to it.
+/// Whether a spare's space has been written before or is only preallocated.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Space {
     Reserved,
@@ -42,7 +43,7 @@ pub(super) enum Space {
 }
 
 impl Spares {
-    /// Takes up what an earlier run has left among `names`.
+    /// Adopts the spare files among `names` that an earlier run left behind.
     pub(super) fn open(
         disk: &Arc<dyn Disk>,
         directory: &Path,
@@ -69,17 +70,17 @@ impl Spares {
     }
 
     fn pool(&self) -> MutexGuard<'_, Pool> {
-        // No one panics while holding it.
+        // No thread panics while holding the lock.
         self.pool.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How many files are in reserve.
+    /// Returns the number of spare files.
     pub fn count(&self) -> usize {
         self.pool().ready.len()
     }
 
-    /// Makes new files until [`WalOptions::spares_min`] are in reserve, and says how many it made. Best called from a
-    /// thread of its own after each new segment; a fault here leaves the log as it is.
+    /// Creates files until the pool has [`WalOptions::spares_min`], and returns the number created. Call it
+    /// from a separate thread after each new segment. An error here does not affect the log.
     pub fn fill(&self) -> Result<usize, WalError> {
         let mut created = 0;
         while self.count() < self.options.spares_min {
@@ -90,11 +91,11 @@ impl Spares {
         Ok(created)
     }
 
-    /// Sees to it that there is one in reserve, its space taken and not written yet: what is on its way when the disk
-    /// turns out to be full still has room then.
+    /// Ensures that the pool has at least one file, preallocated but not yet written, so that in-flight
+    /// writes still have space if the disk fills up.
     ///
     /// # Errors
-    /// [`WalFault::Full`] where there is no room for it; the log is as it was.
+    /// Returns [`WalError::Full`] if there is no disk space for the file. The log is unchanged.
     pub fn ensure_one(&self) -> Result<(), WalError> {
         if self.count() == 0 {
             let spare = self.create(Space::Reserved)?;
@@ -103,7 +104,7 @@ impl Spares {
         Ok(())
     }
 
-    /// One file, made on the spot if there is none.
+    /// Takes a file from the pool, or creates one if the pool is empty.
     pub(super) fn take(&self) -> Result<Spare, WalError> {
         let ready = self.pool().ready.pop();
         match ready {
@@ -112,12 +113,13 @@ impl Spares {
         }
     }
 
-    /// Gives a file back that was taken and not used.
+    /// Returns an unused file to the pool.
     pub(super) fn put(&self, spare: Spare) {
         self.pool().ready.push(spare);
     }
 
-    /// Takes a released segment into the reserve, or removes it if there are enough. The caller syncs the directory.
+    /// Adds a released segment to the pool, or removes it if the pool is full. The caller syncs the
+    /// directory.
     pub(super) fn recycle(&self, name: &str, file: Arc<dyn File>) -> Result<(), WalError> {
         let path = self.directory.join(name);
         let right_size = file.size().is_ok_and(|size| size == self.options.segment_bytes);
@@ -150,7 +152,7 @@ impl Spares {
             Ok(file)
         });
         created.map(|file| Spare { name: name.clone(), file, space }).map_err(|source| {
-            // Half a file is of no use; if it cannot be removed either, the next opening does it.
+            // A partial file is useless. If it cannot be removed now, the next open removes it.
             let _ = self.disk.remove(&path);
             if matches!(source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
                 return WalError::Full { bytes: self.options.segment_bytes, source };
@@ -159,7 +161,7 @@ impl Spares {
         })
     }
 
-    /// Without haste, as long as there is another file in reserve.
+    /// Zero-fills a file. The writes are throttled as long as the pool has another file.
     fn write_zeros(&self, file: &dyn File) -> io::Result<()> {
         let (zeros, size) = (Blocks::zeroed(WRITE_CHUNK_BYTES), self.options.segment_bytes);
         let mut offset = 0;

@@ -1,4 +1,4 @@
-//! Tests of the log as a whole. `crash` breaks the disk under it, `damage` its bytes.
+//! End-to-end tests of the log. `crash` injects disk failures, and `corruption` corrupts its bytes.
 
 mod crash;
 mod corruption;
@@ -11,7 +11,7 @@ use std::sync::Arc;
 const DIRECTORY: &str = "wal";
 const GROUP: GroupId = GroupId::new(3);
 
-/// Small segments, so that few entries fill many.
+/// Returns options with small segments, so that a few entries fill many of them.
 fn small() -> WalOptions {
     WalOptions {
         segment_bytes: 32 << 10,
@@ -22,7 +22,7 @@ fn small() -> WalOptions {
     }
 }
 
-/// A frame as a test remembers it.
+/// An owned copy of a frame, as recorded by a test.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum RecordedFrame {
     Entry { group: u32, index: u64, term: u64, body: Vec<u8> },
@@ -58,7 +58,7 @@ impl RecordedFrame {
     }
 }
 
-/// An opened log with all that it showed.
+/// An opened log with all frames that recovery visited.
 struct Opened {
     wal: Wal,
     recovery: Recovery,
@@ -66,7 +66,7 @@ struct Opened {
 }
 
 impl Opened {
-    /// The indexes of the entries shown.
+    /// Returns the indexes of the visited entries.
     fn indexes(&self) -> Vec<u64> {
         let index = |(_, frames): &(Position, RecordedFrame)| match frames {
             RecordedFrame::Entry { index, .. } => Some(*index),
@@ -97,7 +97,7 @@ fn entry(index: u64, body: &[u8]) -> Entry<'_> {
     Entry { group: GROUP, index: LogIndex::new(index), term, kind, timestamp: Timestamp::new(index * 10), body }
 }
 
-/// The body that belongs to an index, of a length that depends on it.
+/// Returns the body for an index. Its length depends on the index.
 fn body_of(index: u64) -> Vec<u8> {
     let length = usize::try_from(index * 997 % 5000).unwrap();
     (0..length).map(|offset| u8::try_from((offset as u64 + index) % 251).unwrap()).collect()

@@ -1,4 +1,5 @@
-//! Writing: frames are staged in one aligned buffer, a commit writes it and waits until it is durable.
+//! The log writer. Frames are staged in one aligned buffer, and a commit writes it and waits until it is
+//! durable.
 
 use super::frame::{FrameType, FRAME_BYTES_MAX, HEADER_BYTES, Header, WritePoint, frame_bytes};
 use super::reader::Segments;
@@ -16,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use zerocopy::IntoBytes;
 
-/// A log, open for writing. One thread owns it.
+/// A log that is open for writing. It is owned by one thread.
 pub struct Wal {
     disk: Arc<dyn Disk>,
     directory: PathBuf,
@@ -26,28 +27,29 @@ pub struct Wal {
     end: WritePosition,
     staging: Staging,
     persistent_controls: PersistentControls,
-    /// Whether the last batch is known to be complete by something behind it.
+    /// Whether data written after the last batch proves that the batch is complete.
     settled: bool,
-    /// The fault after which nothing is certain any more.
+    /// The error after which the state of the log is unknown.
     poison: Option<String>,
 }
 
-/// Where the log is written.
+/// The write position of the log.
 struct WritePosition {
     segment: SegmentNumber,
     file: Arc<dyn File>,
-    /// How far batches may reach.
+    /// The offset up to which batches may extend.
     limit: u64,
-    /// Where the next batch begins, a whole number of blocks but for a torn tail.
+    /// The offset of the next batch. It is block-aligned, except after a torn tail.
     offset: u64,
-    /// Up to where the file's space was written before; behind it, it may only be reserved.
+    /// The end of the file's previously written space. Space after it may only be preallocated.
     written: u64,
-    /// The life and batch of the frames being staged.
+    /// The epoch and batch of the frames being staged.
     when: WritePoint,
 }
 
 impl WritePosition {
-    /// Where a log ends that has no segment: there is no room, so writing begins with a new one.
+    /// Returns the write position of a log without segments. It has no capacity, so the first write starts a
+    /// new segment.
     fn before_first_segment(spares: &Spares) -> Result<Self, WalError> {
         let spare = spares.take()?;
         let file = Arc::clone(&spare.file);
@@ -57,13 +59,13 @@ impl WritePosition {
     }
 }
 
-/// Batches below this take fresh space along.
+/// Batches below this size also zero-fill the unwritten space that follows them.
 const SMALL_BATCH_BYTES: usize = 64 << 10;
 
 impl WritePosition {
-    /// How many bytes of fresh space behind a batch are worth being written with it, as zeros. The file system notes each
-    /// first write to reserved space by a write of its own, so small batches would pay for it one by one: 0.3 ms instead
-    /// of 0.2 on the reference machine.
+    /// Returns the number of unwritten bytes after a batch that are worth zero-filling in the same write. The
+    /// file system records each first write to preallocated space with an extra write, so every small batch
+    /// would otherwise pay for one: 0.3 ms instead of 0.2 ms on the reference machine.
     fn zero_fill_bytes(&self, batch_bytes: usize) -> usize {
         let end = self.offset + batch_bytes as u64;
         if batch_bytes >= SMALL_BATCH_BYTES || end <= self.written || !end.is_multiple_of(BLOCK_BYTES as u64) {
@@ -78,11 +80,11 @@ impl WritePosition {
 struct Staging {
     blocks: Blocks,
     used: usize,
-    /// Its last frame: where it begins, and its header, to be marked as the last one.
+    /// The offset and header of the batch's latest frame, which will be marked as its last.
     last: Option<(usize, Header)>,
 }
 
-/// What must outlive the segments it was written in.
+/// The control records that must outlive the segments in which they were written.
 #[derive(Default)]
 struct PersistentControls {
     blobs: BTreeMap<(GroupId, u16), Vec<u8>>,
@@ -115,14 +117,15 @@ impl PersistentControls {
 }
 
 impl Wal {
-    /// Opens the log in `directory`, creating it where there is none, and shows every frame to `visit`, in order.
+    /// Opens the log in `directory`, creating it if necessary, and passes every frame to `visit` in order.
     ///
-    /// Segments below `from` are not read: a checkpoint covers them. They stay until [`Self::release`] lets them go,
-    /// so that an older checkpoint can be taken instead. With [`SegmentNumber::FIRST`] whatever there is is read.
-    /// Nothing is changed on disk before all has been read and found good.
+    /// Segments below `from` are not read, because a checkpoint covers them. They are retained until
+    /// [`Self::release`] frees them, so that an older checkpoint can be used instead. With
+    /// [`SegmentNumber::FIRST`], all existing segments are read. Nothing on disk is changed until everything
+    /// has been read and verified.
     ///
     /// # Errors
-    /// See [`WalFault`]; `Refused` carries what `visit` answered.
+    /// See [`WalError`]. An error from `visit` is returned as a rejection.
     pub fn open(
         disk: Arc<dyn Disk>,
         directory: &Path,
@@ -184,10 +187,11 @@ impl Wal {
         Ok((wal, recovery))
     }
 
-    /// Shows what is durable from a segment on, in order, until `visit` answers that it has seen enough: for a reader beside the writer.
+    /// Visits the durable frames from a segment onwards, in order, until `visit` returns false. Intended for
+    /// a reader that runs concurrently with the writer.
     ///
     /// # Errors
-    /// See [`WalFault`]; `Refused` carries what `visit` answered.
+    /// See [`WalError`]. An error from `visit` is returned as a rejection.
     pub fn read_from(
         disk: &Arc<dyn Disk>,
         directory: &Path,
@@ -201,15 +205,16 @@ impl Wal {
         let mut is_done = false;
         let mut visit_until_done = |_, found: RecoveredFrame<'_>| {
             is_done = !visit(found)?;
-            // Nothing behind it is looked at: it may be under way.
+            // Stop here, because later frames may still be in flight.
             if is_done { Err(String::new()) } else { Ok(()) }
         };
         let read = read_all(disk, directory, options, &live, &mut visit_until_done);
         if is_done { Ok(()) } else { read }
     }
 
-    /// Marks where this life begins, so that nothing an earlier one left behind can be taken for part of it. Where it
-    /// left half a batch (`inside`), the good half shares a block with the place to go on: that is a new segment.
+    /// Marks the start of this epoch, so that leftovers from an earlier one cannot be mistaken for part of
+    /// it. If the earlier epoch left a partial batch (`is_mid_batch`), its valid part shares a block with the
+    /// next write position, so a new segment is started.
     fn begin_epoch(&mut self, is_mid_batch: bool) -> Result<(), WalError> {
         if !is_mid_batch && self.remaining_bytes() >= BLOCK_BYTES as u64 {
             self.stage(Header::mark(FrameType::Start), &[]);
@@ -219,19 +224,19 @@ impl Wal {
         self.rotate()
     }
 
-    /// Stages an entry for the next commit and says where it will lie. When the buffer or the segment is full, what
-    /// was staged before is committed first.
+    /// Stages an entry for the next commit and returns its future position. If the buffer or the segment is
+    /// full, the frames already staged are committed first.
     ///
     /// # Errors
-    /// `TooLarge` and `Full` leave the log as it was; any other fault stops it.
+    /// `TooLarge` and `Full` leave the log unchanged. Any other error poisons it.
     pub fn append(&mut self, entry: &Entry<'_>) -> Result<Position, WalError> {
         self.append_frame(Header::entry(entry), entry.body, BODY_BYTES_MAX)
     }
 
-    /// Stages a control, as [`Self::append`] an entry.
+    /// Stages a control record, in the same way as [`Self::append`] stages an entry.
     ///
     /// # Errors
-    /// As [`Self::append`].
+    /// Returns the same errors as [`Self::append`].
     pub fn append_control(&mut self, control: &Control<'_>) -> Result<Position, WalError> {
         let body = match *control {
             Control::Keep { body, .. } => body,
@@ -266,10 +271,10 @@ impl Wal {
         Ok(self.stage(header, body))
     }
 
-    /// Writes all that is staged and waits until it is durable; does nothing if nothing is.
+    /// Writes all staged frames and waits until they are durable. Does nothing if none is staged.
     ///
     /// # Errors
-    /// Any fault stops the log: whether the batch is durable is unknown.
+    /// Any error poisons the log, because it is unknown whether the batch is durable.
     pub fn commit(&mut self) -> Result<(), WalError> {
         self.check()?;
         if self.staging.used == 0 {
@@ -280,15 +285,15 @@ impl Wal {
         self.poison_on_error(written)
     }
 
-    /// Commits, and then proves that the last batch was complete by writing something behind it: from then on a bit
-    /// that rots in it is found as damage instead of being cut off as a torn tail. To be called when the queue has run
-    /// empty; it costs one block, once.
+    /// Commits, then writes a marker that proves the last batch complete. Bit rot in that batch is then
+    /// detected as corruption instead of being truncated as a torn tail. Call this when the queue is empty.
+    /// It costs one block, once.
     ///
     /// # Errors
-    /// As [`Self::commit`].
+    /// Returns the same errors as [`Self::commit`].
     pub fn settle(&mut self) -> Result<(), WalError> {
         self.commit()?;
-        // A segment without room for one more block is settled by the next one.
+        // If the segment has no space for another block, the next segment settles it.
         if self.settled || self.remaining_bytes() < BLOCK_BYTES as u64 {
             return Ok(());
         }
@@ -299,35 +304,35 @@ impl Wal {
         Ok(())
     }
 
-    /// How many bytes are staged.
+    /// Returns the number of staged bytes.
     pub fn staged_bytes(&self) -> usize {
         self.staging.used
     }
 
-    /// The segment being written.
+    /// Returns the segment being written.
     pub fn segment(&self) -> SegmentNumber {
         self.end.segment
     }
 
-    /// The last blob of that name of a group, if one stands.
+    /// Returns a group's latest blob with this name, if there is one.
     pub fn blob(&self, group: GroupId, name: u16) -> Option<&[u8]> {
         self.persistent_controls.blobs.get(&(group, name)).map(Vec::as_slice)
     }
 
-    /// The reserve of empty segments, to be filled from another thread.
+    /// Returns the pool of spare segments, for another thread to fill.
     pub fn spares(&self) -> Arc<Spares> {
         Arc::clone(&self.spares)
     }
 
-    /// A reader of committed frames, for any thread.
+    /// Returns a reader of committed frames that can be used from any thread.
     pub fn reader(&self) -> WalReader {
         WalReader::new(self.segments.clone(), self.options.identity)
     }
 
-    /// Gives the segments below `before` free (the one being written stays); they will be written again.
+    /// Releases the segments below `before` for reuse. The segment being written is never released.
     ///
     /// # Errors
-    /// Any fault stops the log.
+    /// Any error poisons the log.
     pub fn release(&mut self, before: SegmentNumber) -> Result<(), WalError> {
         self.check()?;
         let released = self.release_files(before.min(self.end.segment));
@@ -365,12 +370,12 @@ impl Wal {
         result
     }
 
-    /// How many bytes the segment has left for the batch being staged.
+    /// Returns the number of bytes left in the segment for the batch being staged.
     fn remaining_bytes(&self) -> u64 {
         self.end.limit.saturating_sub(self.end.offset)
     }
 
-    /// Puts a frame behind those staged already; there is room.
+    /// Appends a frame to the staging buffer, which must have capacity for it.
     fn stage(&mut self, mut header: Header, body: &[u8]) -> Position {
         let start = self.staging.used;
         let body_start = start + HEADER_BYTES;
@@ -380,7 +385,7 @@ impl Wal {
         let bytes = self.staging.blocks.as_mut_slice();
         bytes[body_start..body_end].copy_from_slice(body);
         bytes[body_end..end].fill(0);
-        // Over the copy: what is checked is what is written.
+        // Checksum the copy, so that the checksum covers exactly the bytes that are written.
         header.set_location(self.end.segment, self.end.when, &bytes[body_start..body_end]);
         header.seal(self.options.identity);
         bytes[start..body_start].copy_from_slice(header.as_bytes());
@@ -409,7 +414,7 @@ impl Wal {
         Ok(())
     }
 
-    /// Goes on in a new segment. Nothing is staged.
+    /// Continues in a new segment. The staging buffer must be empty.
     fn rotate(&mut self) -> Result<(), WalError> {
         assert!(self.staging.used == 0, "a batch lies in one segment");
         let spare = self.spares.take()?;
@@ -417,7 +422,8 @@ impl Wal {
         self.poison_on_error(rotated)
     }
 
-    /// The new file takes its place by its name, after its header and the standing controls are durable in it.
+    /// Writes the header and the persistent control records durably to the spare file, then renames it to
+    /// make it the new segment.
     fn rotate_into(&mut self, spare: Spare) -> Result<(), WalError> {
         let segment = self.end.segment.next();
         let name = name_of(segment);
@@ -436,7 +442,8 @@ impl Wal {
         Ok(())
     }
 
-    /// Writes the standing controls into the segment, so that older segments can go.
+    /// Rewrites the persistent control records into the current segment, so that older segments can be
+    /// released.
     fn rewrite_controls(&mut self) -> Result<(), WalError> {
         let persistent_controls = core::mem::take(&mut self.persistent_controls);
         for control in persistent_controls.controls() {
@@ -460,12 +467,12 @@ impl Wal {
     }
 }
 
-/// The bytes that a batch takes on disk.
+/// Returns the size of a batch on disk.
 fn padded(bytes: usize) -> u64 {
     bytes.next_multiple_of(BLOCK_BYTES) as u64
 }
 
-/// The segments among `names` that are below `from`, and the others, which must have no gaps.
+/// Splits the segments among `names` into those below `from` and the rest, which must be contiguous.
 fn split(
     names: &[String],
     from: SegmentNumber,
@@ -487,12 +494,12 @@ fn split(
 
 struct Recovered {
     segments: Segments,
-    /// Where writing goes on, in a new life, and whether that is inside a batch that was torn.
+    /// The position at which writing continues in a new epoch, and whether it is inside a torn batch.
     end: Option<(WritePosition, bool)>,
     recovery: Recovery,
 }
 
-/// Reads all segments.
+/// Reads all segments and prepares the log for writing.
 fn recover(
     disk: &Arc<dyn Disk>,
     directory: &Path,
@@ -519,7 +526,7 @@ fn recover(
     Ok(recovered)
 }
 
-/// Reads all segments, and changes nothing.
+/// Reads all segments without changing anything.
 fn read_all(
     disk: &Arc<dyn Disk>,
     directory: &Path,
@@ -546,7 +553,7 @@ fn read_all(
     Ok(())
 }
 
-/// A segment to be read.
+/// An open segment file that is waiting to be read.
 struct SegmentFile {
     name: String,
     file: Arc<dyn File>,
@@ -554,7 +561,7 @@ struct SegmentFile {
 }
 
 impl SegmentFile {
-    /// Reads it up to where `next` says that it ends.
+    /// Reads the segment up to the end offset that `next` records.
     fn read_before(
         &self,
         next: &SegmentInfo,
@@ -572,9 +579,9 @@ impl SegmentFile {
         Ok(())
     }
 
-    /// Writes the last batch again where it lies. It may be in the page cache only: the process was killed before its
-    /// sync, or the sync failed, after which a later one does not save what the kernel has given up. All batches
-    /// before it were durable before it was begun.
+    /// Rewrites the last batch in place. It may exist only in the page cache: either the process was killed
+    /// before its sync, or the sync failed, after which a later sync does not save the data that the kernel
+    /// dropped. All earlier batches were durable before this one was started.
     fn rewrite_last_batch(&self, from: u64, to: u64) -> Result<(), WalError> {
         let bytes = to.next_multiple_of(BLOCK_BYTES as u64) - from;
         let mut batch = Blocks::zeroed(usize::try_from(bytes).unwrap_or(usize::MAX));
@@ -585,7 +592,7 @@ impl SegmentFile {
         self.file.write_durable_at(batch.as_slice(), from).map_err(WalError::disk(&self.name, "writing"))
     }
 
-    /// Reads the last one up to its tail.
+    /// Reads the last segment up to its tail.
     fn read_last(
         self,
         identity: u64,

@@ -1,4 +1,5 @@
-//! The file of loans that `fen export` writes: what made them what they are, in order, and how each stood.
+//! Reads the loans file that `fen export` writes: the commands that shaped the loans, in order, and the final
+//! state of each loan.
 
 use crate::exit::Failure;
 use fen_book::agreement::command::AgreementCommand;
@@ -14,38 +15,38 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
 
-/// The stamps that one loan event takes, beside its first.
+/// The number of timestamps that one loan event uses after its first.
 pub(super) const EXTRA_TIMESTAMPS: u64 = 31;
 
-/// Its lines.
+/// A line reader for the loans file.
 pub(super) struct LoanFileReader {
     path: PathBuf,
     reader: BufReader<TextReader<File>>,
     line: u64,
 }
 
-/// A command that is to be done again.
+/// A command to replay.
 pub(super) struct Command {
     pub(super) line: u64,
     pub(super) applied: Applied,
-    /// Everything booked before this stamp comes first.
+    /// Everything booked before this timestamp must be replayed first.
     pub(super) after: u64,
-    /// What the clock says when it is done.
+    /// The clock value at which the command is replayed.
     pub(super) now: u64,
 }
 
 /// A line of the file.
 pub(super) enum CommandLine {
     Command(Command),
-    /// A loan as it stood.
+    /// The exported state of a loan.
     Loan(u64, Value),
 }
 
-/// Whether a file begins as one of loans does.
+/// Returns whether a file starts with the header of a loans export.
 pub(super) fn is_loans_export(path: &Path) -> Result<bool, Failure> {
     let mut prefix = Vec::new();
     let mut reader = TextReader::new(open(path)?, None).take(4_096);
-    // What is no text is told where it is read as something else.
+    // Invalid text is reported later, when the file is read as another format.
     let _is_text = reader.read_to_end(&mut prefix);
     let line = prefix.split(|byte| *byte == b'\n').next();
     let header: Option<Value> = line.and_then(|line| serde_json::from_slice(line).ok());
@@ -104,13 +105,13 @@ impl LoanFileReader {
         let timestamp = record.stamp.get();
         let chunk = u64::try_from(TIMESTAMPS_PER_CHUNK).unwrap_or_default();
         let (after, now) = match &applied {
-            // It bears the stamp of the last posting before the new date.
+            // A day-end has the timestamp of the last posting before the new date.
             Applied::Loans(LoanCommand::DayEnd { .. }) => (timestamp + 1, timestamp + chunk),
             Applied::Loans(LoanCommand::Orders(_))
             | Applied::Agreements(AgreementCommand::Orders(_) | AgreementCommand::Lend(_)) => {
                 (timestamp, timestamp + EXTRA_TIMESTAMPS)
             }
-            // That of an account's opening bears the account's stamp.
+            // A limit set when an account is opened has the account's timestamp.
             Applied::Limit(_) => (timestamp + 1, timestamp + 1),
             Applied::Loans(LoanCommand::PutProduct(_))
             | Applied::Agreements(AgreementCommand::PutProduct(_))
@@ -137,7 +138,7 @@ fn parse_record(value: &Value) -> Option<NonMoneyRecord> {
     })
 }
 
-/// The control accounts of a file's products: these are opened, and posted to, by the books themselves.
+/// The control accounts of a file's products, which the ledger opens and posts to itself.
 #[derive(Default)]
 pub(super) struct ControlAccounts(HashSet<u64>);
 

@@ -1,10 +1,11 @@
-//! Does again what was exported, in the order of its stamps.
+//! Replays an export in timestamp order.
 //!
-//! Accounts and transfers are imported with the stamps that they had. What depends on the time or on what was booked before is
-//! done at its moment instead, by the books' own rules: loan events, business dates, products, limits, and reservations that
-//! can still lapse. Their postings are made again, so those that were exported are passed over.
+//! Accounts and transfers are imported with their original timestamps. Anything that depends on the time or
+//! on earlier bookings is instead executed at its original time under the ledger's own rules: loan events,
+//! business dates, products, limits, and reservations that can still expire. This recreates their postings,
+//! so the exported ones are skipped.
 //!
-//! **Invariants.** Nothing is done before what it followed. What differs in the end is named.
+//! **Invariants.** The original order is preserved. Any difference in the final state is reported.
 
 use super::super::target::ImportTarget;
 use super::super::posting::exists_in_same_ledger;
@@ -24,29 +25,29 @@ use serde_json::{Value, json};
 use std::collections::{HashMap, VecDeque};
 use std::path::{Path, PathBuf};
 
-/// While transfers are done again, an account that has a limit has this one: what it had then is not known without the file of
-/// loans.
+/// The temporary limit of every account with a limit while transfers are replayed. Historical limits are
+/// unknown without the loans file.
 const UNLIMITED: Amount = Amount::new(u128::MAX >> 1);
 
-/// Loans that are compared at once.
+/// The number of loans compared per lookup.
 const LOANS_MAX: usize = 500;
 
-/// Books on their way.
+/// The state of a replay in progress.
 pub(super) struct Replay<'a> {
     books: &'a ImportTarget,
-    /// The books' clock, where it can be set.
+    /// The ledger's clock, if it can be set.
     clock: Option<&'a ReplayClock>,
     controls: ControlAccounts,
-    /// Whether there is a file of loans, whose commands are done again.
+    /// Whether there is a loans file whose commands are replayed.
     has_commands: bool,
-    /// Stamps of reservations that were open and can lapse.
+    /// The timestamps of reservations that were still open and can expire.
     expiring: VecDeque<u64>,
-    /// The last stamp that a transfer has.
+    /// The latest timestamp assigned to a transfer.
     last_timestamp: u64,
     summary: ImportSummary,
 }
 
-/// Rows that are read one ahead, and are of none before a stamp.
+/// A row reader with one row of lookahead, so that reading can stop at a timestamp.
 struct Lookahead<T> {
     rows: Option<ExportedRows>,
     next: Option<T>,
@@ -110,7 +111,7 @@ impl<'a> Replay<'a> {
         Ok(self.summary)
     }
 
-    /// Sets the clock, where it can be.
+    /// Sets the clock, if it can be set.
     fn set_clock(&self, timestamp: u64) {
         if let Some(clock) = self.clock {
             clock.set(timestamp);
@@ -171,7 +172,7 @@ impl<'a> Replay<'a> {
         for (opened, outcome) in batch.iter().zip(self.books.create_accounts(&events)?) {
             let mut status = outcome.status;
             if status == CreateAccountStatus::ImportedEventTimestampMustNotRegress {
-                // The books opened accounts of their own a little later than the first time.
+                // The ledger opened its internal accounts slightly later than originally.
                 let flags = opened.account.flags.without(AccountFlags::IMPORTED);
                 let retimed = Account { flags, timestamp: Timestamp::ZERO, ..opened.account };
                 status = self.books.create_accounts(&[retimed])?.first().map_or(status, |outcome| outcome.status);
@@ -215,20 +216,21 @@ impl<'a> Replay<'a> {
             let next = transfer_rows.advance(ExportedRows::transfer)?;
             let is_recreated = |ExportedTransfer { transfer, is_automatic, .. }: &ExportedTransfer| {
                 let sides = [transfer.debit_account_id, transfer.credit_account_id];
-                // What the books post by themselves they post again: interest, what is swept, the rest under a rule. Sales and due days
-                // of receivables pay by themselves, too. What funders and others settle is nobody's doing but the client's.
+                // The ledger recreates its automatic postings: interest, sweeps and others that follow from a
+                // rule. Sales and due dates of receivables also post automatically. Settlements with funders
+                // and others come only from the client.
                 *is_automatic
                     || (receivables::CODES.contains(&transfer.code.get()) && transfer.user_data_128 != 0)
                     || (sides.into_iter().any(|account| self.controls.contains(account))
                         && fen_ledger::loan_posting(transfer).is_some())
             };
-            // Without the file of loans all of that comes as money.
+            // Without the loans file, all of these are imported as plain transfers.
             batch.extend(next.filter(|next| !self.has_commands || !is_recreated(next)));
         }
     }
 
-    /// What the books post themselves takes a little longer than the first time. What came right behind it has its stamp from
-    /// now, and still comes before what followed it.
+    /// Books a batch of transfers. Automatic postings end slightly later than originally, so the transfers
+    /// right after them get new timestamps, still in the original order.
     fn book(&mut self, batch: &[ExportedTransfer]) -> Result<(), Failure> {
         let with_floor = batch.iter().zip(self.last_timestamp..);
         let late = with_floor.take_while(|(booked, last_timestamp)| booked.transfer.timestamp.get() <= *last_timestamp).count();
@@ -256,7 +258,7 @@ impl<'a> Replay<'a> {
                 CreateTransferStatus::ImportedEventTimestampMustNotRegress
                     | CreateTransferStatus::ExistsWithDifferentFlags
             ) {
-                // An earlier import had it the other way.
+                // An earlier import may have booked it in the other timestamp mode.
                 let other = self.books.create_transfers(&[to_event(booked, !is_late)])?;
                 (timestamp, status) =
                     other.first().map_or((timestamp, status), |other| (other.timestamp, other.status));
@@ -280,7 +282,7 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Makes a reservation that lapses when it would have.
+    /// Creates a reservation that expires at its original time.
     fn reserve(&mut self, transfer_rows: &mut Lookahead<ExportedTransfer>) -> Result<(), Failure> {
         let Some(next) = transfer_rows.advance(ExportedRows::transfer)? else { return Ok(()) };
         self.set_clock(next.transfer.timestamp.get());
@@ -316,7 +318,7 @@ impl<'a> Replay<'a> {
                 self.count_statuses(line, &statuses);
                 Ok(())
             }
-            // Who asked is told by the books that they asked.
+            // Caller records stay with the original ledger.
             Applied::File(_) | Applied::Caller(_) | Applied::Grants(_) => Ok(()),
         }
     }
@@ -331,7 +333,7 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Closes a business date; one that is closed stays so.
+    /// Closes a business date. Does nothing if it is already closed.
     fn close_day(&mut self, line: u64, through: BusinessDate) -> Result<(), Failure> {
         loop {
             let LoanReply::DayEnd(step) = self.books.execute_loan_command(&LoanCommand::DayEnd { through, loans_max: 0 })?
@@ -351,7 +353,7 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Gives accounts their limits, and holds their balances against those that were exported.
+    /// Sets the accounts' final limits and compares their balances with the export.
     fn finish_accounts(&mut self, path: &Path, has_transfers: bool, has_loans: bool) -> Result<(), Failure> {
         let mut rows = ExportedRows::open(path)?;
         loop {
@@ -398,7 +400,7 @@ impl<'a> Replay<'a> {
         Ok(())
     }
 
-    /// Holds each loan, with its schedule and what is behind, against what was exported.
+    /// Compares each loan, including its schedule and arrears, with the export.
     fn compare_loans(&mut self, path: &Path) -> Result<(), Failure> {
         let mut lines = LoanFileReader::open(path)?;
         let mut batch: Vec<(u64, Value)> = Vec::new();
@@ -443,7 +445,8 @@ fn next_command(lines: &mut Option<LoanFileReader>) -> Result<Option<Command>, F
     }
 }
 
-/// The stamps of reservations that have a lapse and did not end. In memory are those that are open at one time.
+/// Returns the timestamps of reservations that have a timeout and were never ended. Only those open at the
+/// same time are held in memory.
 fn open_expiring_reservations(path: &Path) -> Result<VecDeque<u64>, Failure> {
     let mut rows = ExportedRows::open(path)?;
     let mut open: HashMap<TransferId, u64> = HashMap::new();

@@ -1,4 +1,4 @@
-//! The rows of an export as the accounts and transfers that make them again.
+//! Converts the rows of an export to the accounts and transfers that recreate them.
 
 use crate::exit::Failure;
 use fen_book::{
@@ -11,41 +11,42 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use uuid::Uuid;
 
-/// Ids that only the bank may give become ids under this namespace, the same in every import.
+/// The UUID namespace from which replacements for bank-reserved ids are derived, so that they are the same in
+/// every import.
 const NAMESPACE: Uuid = Uuid::from_u128(0x9b1c_41a7_3a52_5d0e_8f6b_2c90_77e1_4d35);
 
-/// A file that was exported, row by row.
+/// A row reader for an exported file.
 pub(super) struct ExportedRows {
     path: PathBuf,
     table: Table<File>,
     header: Vec<String>,
 }
 
-/// A row.
+/// One row of an export.
 pub(super) struct ExportedRow {
     pub(super) line: u64,
     cells: Vec<String>,
 }
 
-/// An account as it was exported.
+/// An exported account.
 pub(super) struct ExportedAccount {
     pub(super) line: u64,
-    /// As it is opened again, with its stamp.
+    /// The account to open, with its original timestamp.
     pub(super) account: Account,
-    /// What it had.
+    /// The exported balances.
     pub(super) balances: [u128; 4],
     pub(super) limit: u128,
 }
 
-/// A record of the journal as the transfer that makes it again, with its stamp.
+/// An exported journal record, as the transfer that recreates it with its original timestamp.
 pub(super) struct ExportedTransfer {
     pub(super) line: u64,
     pub(super) transfer: Transfer,
-    /// When it lapses, if it is a reservation that does.
+    /// The timeout, if this is a reservation that expires.
     pub(super) timeout: u32,
-    /// Whether the journal tells that a reservation lapsed.
+    /// Whether the record is the expiry of a reservation.
     pub(super) is_expiry: bool,
-    /// Whether the books posted it by themselves.
+    /// Whether the ledger posted it automatically.
     pub(super) is_automatic: bool,
 }
 
@@ -85,7 +86,7 @@ impl ExportedRows {
     }
 
     pub(super) fn account(&self, record: &ExportedRow) -> Result<ExportedAccount, Failure> {
-        // An account is closed by the transfer that closed it.
+        // Drop the closed flag: replaying the closing transfer sets it again.
         let flags = AccountFlags::from_bits(self.number(record, "flags")?)
             .without(AccountFlags::CLOSED.with(AccountFlags::HAS_LIMIT).with(AccountFlags::LINKED))
             .with(AccountFlags::IMPORTED);
@@ -146,7 +147,8 @@ impl ExportedRows {
     }
 }
 
-/// What of a record's flags is asked for again: amounts are as they were balanced, and chains were whole.
+/// Returns the flags to replay a record with. Balancing and linking flags are dropped, because amounts are
+/// already balanced and chains were complete.
 fn replay_flags(exported_flags: TransferFlags) -> TransferFlags {
     let all = [
         TransferFlags::PENDING,
@@ -163,12 +165,13 @@ fn is_reserved_id(id: u128) -> bool {
     id >> 64 == u128::from(u64::MAX)
 }
 
-/// An id that a client may give.
+/// Maps a bank-reserved id to one that a client may use. Other ids are unchanged.
 fn client_id(id: u128) -> u128 {
     if is_reserved_id(id) { Uuid::new_v5(&NAMESPACE, &id.to_be_bytes()).as_u128() } else { id }
 }
 
-/// A reservation that can lapse, as it was made: with its lapse, when the books' clock is at its stamp.
+/// Returns an expiring reservation in its original form, with its timeout. It must be submitted with the
+/// ledger's clock at its timestamp.
 pub(super) fn with_timeout(booked: &ExportedTransfer) -> Transfer {
     Transfer {
         flags: booked.transfer.flags.without(TransferFlags::IMPORTED),

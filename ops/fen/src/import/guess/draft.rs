@@ -1,4 +1,4 @@
-//! A mapping in the making: what a file's beginning shows.
+//! A draft mapping, inferred from the beginning of a file.
 
 use super::super::date::read_date;
 use super::super::summary_rows::{SummaryKind, summary_kind};
@@ -11,13 +11,13 @@ use std::fmt::Write as _;
 use std::fs::File;
 use std::path::Path;
 
-/// Rows that are looked at.
+/// The number of rows that are sampled.
 const ROWS_MAX: usize = 20_000;
 
-/// Columns that are looked at though the header does not name them.
+/// The number of columns that are read even if the header does not name them.
 const UNNAMED_MAX: usize = 64;
 
-/// The forms in which banks print days.
+/// The date formats that banks use.
 const DATE_FORMATS: [&str; 15] = [
     "%Y-%m-%d",
     "%d.%m.%Y",
@@ -36,7 +36,7 @@ const DATE_FORMATS: [&str; 15] = [
     "%d %B %Y",
 ];
 
-/// See the module.
+/// A mapping inferred from a sample of a file.
 pub(super) struct MappingDraft {
     header: Vec<String>,
     rows: Vec<Vec<String>>,
@@ -47,15 +47,16 @@ pub(super) struct MappingDraft {
     amount: AmountColumns,
     signs: Option<Separators>,
     currency: Option<Currency>,
-    /// The column that names several currencies, and these.
+    /// The currency column and its currencies, if it has several.
     currencies: Option<(usize, BTreeMap<String, Currency>)>,
     warnings: Vec<String>,
 }
 
-/// Where amounts stand.
+/// The columns that hold the amounts.
 enum AmountColumns {
     Signed(usize),
-    /// `other` are words that say neither: such rows moved nothing, or somebody knows what they did.
+    /// An amount column and a direction column. `other` holds values that mean neither credit nor debit: such
+    /// rows moved no money or need the user's decision.
     BySign {
         amount: usize,
         sign: usize,
@@ -70,7 +71,7 @@ enum AmountColumns {
 }
 
 impl MappingDraft {
-    /// Looks at a file that people know by this name.
+    /// Infers a draft from a file. `display_path` is its display name.
     pub(super) fn infer(path: &Path, display_path: &Path) -> Result<Self, Failure> {
         let rejection = |detail: String| Failure::rejected(format!("{}: {detail}", display_path.display()));
         let mut assumed_encoding = None;
@@ -130,17 +131,17 @@ impl MappingDraft {
         Ok(draft)
     }
 
-    /// What a person must decide.
+    /// Returns the points that the user must review.
     pub(super) fn warnings(&self) -> &[String] {
         &self.warnings
     }
 
-    /// Whether nothing in the file says in which currency it is.
+    /// Returns whether the file gives no indication of its currency.
     pub(super) fn ledger_is_unknown(&self) -> bool {
         self.currency.is_none() && self.currencies.is_none()
     }
 
-    /// Takes the column with the currencies, where it has several.
+    /// Uses the currency column, if it contains several currencies.
     fn detect_currency_column(&mut self) {
         let Some(column) = currency_column(&self.header).filter(|_| self.currency.is_none()) else {
             return;
@@ -170,14 +171,14 @@ impl MappingDraft {
         self.currencies = Some((column, known));
     }
 
-    /// States the currency by its letters.
+    /// Sets the currency from its alphabetic code.
     pub(super) fn set_currency(&mut self, code: &str) -> Result<(), Failure> {
         self.currency = Currency::from_code(&code.to_ascii_uppercase());
         let unknown_currency = || Failure::usage(format!("'{code}' is not a currency of ISO 4217"));
         self.currency.map(|_| ()).ok_or_else(unknown_currency)
     }
 
-    /// The currency that all rows name, or the heading of the amounts.
+    /// Returns the currency that all rows share, or the one in the amount column's heading.
     fn detect_currency(&self) -> Option<Currency> {
         let in_heading = || {
             let names = self.amount.columns().into_iter().map(|column| &self.header[column]);
@@ -192,7 +193,7 @@ impl MappingDraft {
         codes.next().flatten().filter(|_| codes.next().is_none())
     }
 
-    /// A column as the mapping names it: by its number where it has no name, or another has the same.
+    /// Returns how the mapping refers to a column: by name, or by number if the name is empty or duplicated.
     fn name(&self, column: usize) -> String {
         let name = &self.header[column];
         if name.is_empty() || self.header.iter().filter(|other| *other == name).count() > 1 {
@@ -201,18 +202,19 @@ impl MappingDraft {
         toml::Value::String(name.clone()).to_string()
     }
 
-    /// The first column of a role that has something in every row.
+    /// Returns the first column with this role that has a value in every row.
     fn filled_column(&self, role: Role) -> Option<usize> {
         let is_filled = |column: &usize| self.rows.iter().all(|row| !row[*column].is_empty());
         column_names::columns(role, &self.header).into_iter().find(is_filled)
     }
 
-    /// The column with the customer's own account. Where payers and payees are named, accounts that differ from row to row are theirs.
+    /// Returns the column with the customer's own account. If the file names payers and payees, accounts that
+    /// vary by row are theirs.
     fn account(&self) -> Option<usize> {
         let column = self.filled_column(Role::Account)?;
         let accounts: BTreeSet<&str> = self.rows.iter().map(|row| row[column].as_str()).collect();
         let has_party_columns = self.header.iter().any(|name| column_names::is_counterparty(name));
-        // Every row with an account of its own is hardly the export of a bank's customer.
+        // A file with a different account in every row is unlikely to be one customer's statement.
         let is_varied = accounts.len() * 2 > self.rows.len() && self.rows.len() > 1;
         let is_own = column_names::is_own_account(&self.header[column])
             || !has_party_columns && !is_varied
@@ -220,7 +222,8 @@ impl MappingDraft {
         is_own.then_some(column)
     }
 
-    /// A number of the bank's own, if it never comes twice; else what tells most payments apart.
+    /// Returns the key columns: the bank's reference number if it is unique, otherwise the columns that
+    /// distinguish most payments.
     fn key(&self) -> Vec<usize> {
         let is_unique = |column: &usize| {
             let values: BTreeSet<&str> = self.rows.iter().map(|row| row[*column].as_str()).collect();
@@ -234,7 +237,7 @@ impl MappingDraft {
         [self.date.0].into_iter().chain(account).chain(self.amount.columns()).chain(text).collect()
     }
 
-    /// The mapping, with a word about each part that may have to be changed.
+    /// Renders the mapping, with a comment on each part that may need changing.
     pub(super) fn mapping(&self) -> String {
         let mut out = String::new();
         self.write(&mut out).expect("writing to a string cannot fail");
@@ -337,7 +340,7 @@ impl MappingDraft {
         Ok(())
     }
 
-    /// Rows that were reverted, are still pending, or moved nothing.
+    /// Writes rules that skip rows which were reversed, are still pending or moved no money.
     fn write_skip(&self, out: &mut String) -> std::fmt::Result {
         if let AmountColumns::BySign { sign, other, .. } = &self.amount {
             let neutral = other.iter().filter(|word| column_names::is_neutral(word));
@@ -361,7 +364,7 @@ impl MappingDraft {
                 column_names::is_pending(value) || states.contains(&column) && column_names::is_not_executed(value)
             };
             let mut skipped: Vec<&str> = values.iter().copied().filter(is_skipped).collect();
-            // The next export may have rows that are not booked yet, if this one has none.
+            // The next export may have pending rows even if this one has none.
             skipped.extend(values.iter().filter_map(|value| column_names::pending_counterpart(value)));
             skipped.sort_unstable();
             skipped.dedup_by_key(|value| value.to_lowercase());
@@ -384,7 +387,7 @@ impl AmountColumns {
             return Some(Self::TwoColumns { credit, debit });
         }
         let amount = first(Role::Amount)?;
-        // Amounts with signs of their own need no word for them.
+        // Signed amounts need no direction column.
         if rows.iter().any(|row| is_negative(&row[amount])) {
             return Some(Self::Signed(amount));
         }
@@ -396,7 +399,7 @@ impl AmountColumns {
             Self::BySign { amount, sign, credit, debit, other }
         };
         let candidates = column_names::columns(Role::Sign, header).into_iter().chain(0..header.len());
-        // The column with most of the words that tell a direction, a column without a header too.
+        // Choose the column with the most direction values, even if it has no header.
         let direction_count = |sign: &usize| rows.iter().filter(|row| column_names::is_credit(&row[*sign]).is_some()).count();
         let sign_columns = column_names::columns(Role::Sign, header);
         let is_confident = |sign: &usize| {
@@ -410,7 +413,7 @@ impl AmountColumns {
             .or(Some(Self::Signed(amount)))
     }
 
-    /// Other columns that bear the name of one with amounts.
+    /// Returns a warning if another column has the same name as an amount column.
     fn duplicate_name_warning(&self, header: &[String]) -> Option<String> {
         let duplicate = self
             .columns()
@@ -422,7 +425,7 @@ impl AmountColumns {
         Some(format!("the columns {positions} are both called {name}: look which one has what was booked"))
     }
 
-    /// What nobody can know of the amounts' direction.
+    /// Returns a warning if the direction of the amounts is ambiguous.
     fn warnings(&self, header: &[String], rows: &[Vec<String>]) -> Option<String> {
         match self {
             Self::Signed(amount) if rows.len() > 1 && !rows.iter().any(|row| is_negative(&row[*amount])) => {
@@ -451,14 +454,14 @@ impl AmountColumns {
     }
 }
 
-/// Whether an amount says by itself that money went out.
+/// Returns whether an amount is itself marked as a debit.
 fn is_negative(amount: &str) -> bool {
     let marks = AmountFormat { marks: true, ..AmountFormat::of(2) };
     let comma = AmountFormat { decimal: Some(','), thousands: Some('.'), ..marks };
     marks.read(amount).or_else(|_| comma.read(amount)).is_ok_and(|minor| minor < 0)
 }
 
-/// The column of dates, and the form that fits all its rows.
+/// Returns the date column and the format that matches all its rows.
 fn detect_date(header: &[String], rows: &[Vec<String>], warnings: &mut Vec<String>) -> Option<(usize, &'static str)> {
     for column in column_names::columns(Role::Date, header) {
         let dates: BTreeSet<&str> = rows.iter().map(|row| row[column].as_str()).collect();
@@ -479,7 +482,7 @@ fn detect_date(header: &[String], rows: &[Vec<String>], warnings: &mut Vec<Strin
 
 type ColumnSample = (Table<File>, Vec<Vec<String>>);
 
-/// The table and its first rows; lines above and below them that have no date are left out.
+/// Returns the table and its first rows, omitting leading and trailing lines without a date.
 fn read_sample(path: &Path, encoding: Option<TextEncoding>) -> Result<ColumnSample, TableError> {
     let file =
         File::open(path).map_err(|error| TableError::Unreadable { line: 1, message: error.to_string() })?;

@@ -1,16 +1,17 @@
-//! One form for what a spreadsheet writes in another way when it saves a file: days, times, months, numbers, line breaks.
+//! Normalises the values that a spreadsheet reformats when it saves a file: dates, times, months, numbers and
+//! line breaks.
 
 use fen_tabular::{IntegerFormat, folded, plain_number, tidy};
 use jiff::civil::Date;
 use std::borrow::Cow;
 
-/// A day whose century or order is not written lies so near to the row's own.
+/// The maximum distance from the row's date of a date with an ambiguous century or field order.
 const DAYS_APART_MAX: i32 = 366;
 
-/// The longest text that may be a day, a time or a number.
+/// The maximum length of a text that may be a date, a time or a number.
 const LENGTH_MAX: usize = 40;
 
-/// Months as spreadsheets write them in English and German: the first three letters, and others that they use.
+/// Month names that spreadsheets write in English and German: three-letter abbreviations and other forms.
 const MONTHS: [&[&str]; 12] = [
     &["jan", "january", "januar"],
     &["feb", "february", "februar"],
@@ -26,17 +27,17 @@ const MONTHS: [&[&str]; 12] = [
     &["dec", "dez", "december", "dezember"],
 ];
 
-/// The same as a key has them.
+/// The month names used in keys.
 const SHORT_MONTHS: [&str; 12] =
     ["JAN", "FEB", "MAR", "APR", "MAY", "JUN", "JUL", "AUG", "SEP", "OCT", "NOV", "DEC"];
 
-/// A cell in the form that all its spellings share. `format` is that of the mapping's days, and `own` the row's day.
+/// Normalises a cell. `format` is the mapping's date format, and `row_date` is the row's date.
 pub(super) fn normalize_cell<'r>(cell: &'r str, format: &str, row_date: Date) -> Cow<'r, str> {
     if cell.contains('\r') {
         let lines = cell.replace("\r\n", "\n").replace('\r', "\n");
         return Cow::Owned(tidy(&lines).into_owned());
     }
-    // What makes a spreadsheet take a number for a text.
+    // Strip the formula wrapper that makes a spreadsheet treat a number as text.
     let cell = cell.strip_prefix("=\"").and_then(|text| text.strip_suffix('"')).unwrap_or(cell);
     if cell.len() > LENGTH_MAX || !cell.bytes().any(|byte| byte.is_ascii_digit()) {
         return tidy(cell);
@@ -46,7 +47,7 @@ pub(super) fn normalize_cell<'r>(cell: &'r str, format: &str, row_date: Date) ->
     number.or_else(day).unwrap_or_else(|| tidy(cell))
 }
 
-/// `4711` of `4711.0`, `4,711` and `4,711.00`.
+/// Normalises `4711.0`, `4,711` and `4,711.00` to `4711`.
 fn normalize_integer(cell: &str) -> Option<Cow<'_, str>> {
     if let Some((digits, _)) = plain_number(cell) {
         return Some(digits);
@@ -60,7 +61,7 @@ fn normalize_integer(cell: &str) -> Option<Cow<'_, str>> {
     }
 }
 
-/// `9:05` and `09:05:00` as `09:05`; seconds stay.
+/// Normalises `9:05` and `09:05:00` to `09:05`. Non-zero seconds are kept.
 pub(super) fn normalize_time(cell: &str) -> Option<String> {
     let (clock, meridiem) = match cell.rsplit_once(' ') {
         Some((clock, meridiem)) if meridiem.eq_ignore_ascii_case("am") => (clock, Some(0)),
@@ -86,7 +87,7 @@ pub(super) fn normalize_time(cell: &str) -> Option<String> {
     })
 }
 
-/// A day, and the time behind it where there is one but midnight.
+/// Normalises a date with an optional time. A time of midnight is dropped.
 fn normalize_datetime(cell: &str, format: &str, row_date: Date) -> Option<String> {
     if let Some(day) = parse_date(cell, format, row_date) {
         return Some(format_date(day, format));
@@ -97,13 +98,13 @@ fn normalize_datetime(cell: &str, format: &str, row_date: Date) -> Option<String
     Some(if time == "00:00" { day } else { format!("{day} {time}") })
 }
 
-/// As the mapping writes days, or where that form has a time or spaces in it, with the year first.
+/// Formats a date in the mapping's format, or year first if that format contains a time or spaces.
 fn format_date(day: Date, format: &str) -> String {
     let format = if format.contains([' ', 'T']) { "%Y-%m-%d" } else { format };
     jiff::fmt::strtime::format(format, day).unwrap_or_else(|_| day.to_string())
 }
 
-/// `02.03.26`, `2/3/2026`, `2026年3月2日` and `02-Mar-26`.
+/// Parses dates such as `02.03.26`, `2/3/2026`, `2026年3月2日` and `02-Mar-26`.
 fn parse_date(text: &str, format: &str, row_date: Date) -> Option<Date> {
     let mut separators = text.chars().filter(|character| !character.is_alphanumeric());
     let (separator, has_uniform_separator) = (separators.next(), text.contains('年'));
@@ -143,7 +144,8 @@ fn parse_date(text: &str, format: &str, row_date: Date) -> Option<Date> {
     if one.len() == 4 {
         return year_first();
     }
-    // Another sign than the mapping's may mean another order: then the day that lies nearer is meant.
+    // A separator other than the mapping's may imply a different field order, so choose the date nearest to
+    // the row's.
     let is_mapping_separator = separator.is_some_and(|separator| format.contains(separator));
     let order = format.split('%').find_map(|part| part.chars().next()).filter(|_| is_mapping_separator);
     let found = match order {
@@ -171,7 +173,7 @@ fn month(text: &str) -> Option<i16> {
     (1..).zip(MONTHS).find(|(_, names)| names.contains(&&*text)).map(|(number, _)| number)
 }
 
-/// `OCT-1`, which a spreadsheet takes for a day and writes as `01-Oct`.
+/// Normalises text such as `OCT-1`, which a spreadsheet interprets as a date and writes as `01-Oct`.
 fn day_of_month(cell: &str) -> Option<String> {
     let is_separator = |character: char| matches!(character, '-' | ' ' | '.' | '/');
     let digits = cell.trim_matches(|character: char| !character.is_ascii_digit());
@@ -185,7 +187,7 @@ fn day_of_month(cell: &str) -> Option<String> {
     Some(format!("{name}-{number}"))
 }
 
-/// A number with the zeros behind its point taken away or, where it has none, filled up to two: `12.50` and `12.5`.
+/// Strips a number's trailing decimal zeros or, if it has none, pads it to two decimals: `12.50` and `12.5`.
 pub(super) fn other_decimals(cell: &str) -> Option<String> {
     let (integer, decimals) = cell.split_once(['.', ','])?;
     let is_digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());

@@ -1,4 +1,4 @@
-//! The mapping of a list of loans, in TOML. Every key that is not known is refused.
+//! The TOML mapping for a list of loans. Unknown keys are rejected.
 
 use super::super::mapping::{ContraRule, FileFormat};
 use crate::exit::Failure;
@@ -8,35 +8,35 @@ use std::io::Read;
 use std::path::Path;
 use uuid::Uuid;
 
-/// A mapping as it is written. Columns are names in the header.
+/// A loan mapping as written in the file. Columns are identified by their header names.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct LoanMapping {
-    /// `loans`
+    /// Always `loans`.
     #[serde(rename = "records")]
     _records: String,
-    /// Ids of events are made of this and the loan's id; any text of the bank's own.
+    /// Any text chosen by the bank. Event ids are derived from it and the loan's id.
     namespace: String,
     /// The currency's ISO 4217 number.
     pub(crate) ledger: u32,
-    /// The product, by its id in the books.
+    /// The id of the product in the ledger.
     pub(crate) product: u64,
-    /// The day whose end the file tells, as `2026-11-30`.
+    /// The day at whose end the file was produced, such as `2026-11-30`.
     pub(crate) as_of: String,
-    /// How days are written, as in `strftime`.
+    /// The date format, as in `strftime`.
     pub(crate) date_format: String,
-    /// The decimal sign of amounts, where the amounts do not tell it.
+    /// The decimal separator, for amounts from which it cannot be inferred.
     pub(crate) decimal: Option<char>,
-    /// What stands between thousands.
+    /// The thousands separator.
     pub(crate) thousands: Option<char>,
-    /// The code of a borrower's account that is not there yet.
+    /// The code for borrower accounts that do not exist yet.
     pub(crate) account_code: u16,
-    /// The file's outer form.
+    /// The file format.
     #[serde(default)]
     pub(crate) file: FileFormat,
-    /// What stands where.
+    /// The column of each field.
     columns: Columns,
-    /// The bank's own account that takes principal over and pays what was repaid.
+    /// The bank's own account that absorbs the principal and funds the repayments.
     pub(crate) contra: ContraRule,
 }
 
@@ -47,14 +47,14 @@ struct Columns {
     account: String,
     paid_out_on: String,
     principal: String,
-    /// All that was paid on the loan: principal, interest, fees.
+    /// The total paid on the loan: principal, interest and fees.
     paid: Option<String>,
     annual_rate: Option<String>,
     periods: Option<String>,
     first_due_on: Option<String>,
 }
 
-/// Where the columns are.
+/// The resolved column indexes.
 pub(super) struct ColumnIndexes {
     pub(super) id: usize,
     pub(super) account: usize,
@@ -66,7 +66,7 @@ pub(super) struct ColumnIndexes {
     pub(super) first_due_on: Option<usize>,
 }
 
-/// Whether a mapping says that rows are loans.
+/// Returns whether a mapping declares that its rows are loans.
 pub(crate) fn is_loan_mapping(text: &str) -> bool {
     let table: Option<toml::Table> = toml::from_str(text).ok();
     table.is_some_and(|table| table.get("records").and_then(toml::Value::as_str) == Some("loans"))

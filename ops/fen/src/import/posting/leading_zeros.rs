@@ -1,20 +1,22 @@
-//! Rows whose numbers a spreadsheet has robbed of the zeros in front of them, found in the books under the numbers as the bank wrote them.
+//! Matches rows whose numbers lost their leading zeros in a spreadsheet to the ledger's transfers, which use
+//! the numbers as the bank wrote them.
 //!
-//! How many digits these have is found out from a row that is there; then it is known for all.
+//! The original width is determined from one existing row and then applied to all.
 
 use super::{PendingTransfer, BatchPoster, RowOutcome};
 use crate::exit::Failure;
 use crate::import::key::Padding;
 use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
-/// Ids that are asked for, in one import, to find out how many zeros stood in front of numbers.
+/// Maximum number of ids looked up per import to determine the zero padding.
 pub(super) const PROBES_MAX: usize = 200_000;
 
-/// Rows of a batch of which two numbers may have had zeros.
+/// Number of rows per batch for which padding of two numbers at once is tried.
 const PAIR_PROBE_ROWS: usize = 8;
 
 impl BatchPoster<'_> {
-    /// Counts the rows that the books have under numbers with zeros in front: a spreadsheet has taken these away, and saved the file again.
+    /// Counts the rows that are in the ledger under zero-padded numbers, which a spreadsheet stripped when it
+    /// resaved the file.
     pub(super) fn skip_padded(
         &mut self,
         mut requested: Vec<PendingTransfer>,
@@ -56,7 +58,7 @@ impl BatchPoster<'_> {
         Ok(requested)
     }
 
-    /// How zeros stand in front of the numbers of one of these rows in the books, if one of them is there so.
+    /// Returns the zero padding under which one of these rows exists in the ledger, if any does.
     fn detect_padding(&mut self, rows: &[&PendingTransfer]) -> Result<Option<Padding>, Failure> {
         let mut candidates: Vec<(TransferId, Padding, &Transfer)> = Vec::new();
         for (index, (transfer, pending)) in rows.iter().enumerate() {

@@ -1,10 +1,11 @@
-//! Acts on other days: dated before the last event, into a closed month, and taken back days later.
+//! Operations on other dates: backdated before the last event, dated in a closed month, and reversed days
+//! later.
 
 use super::requests::{request_for, reversal_request};
 use super::*;
 
-/// What is told of an event of a loan that is dated before the last one, which is of today: events keep each other's rules in the order of
-/// their days.
+/// The expected status of a loan event that is backdated before the last event, which is dated today. Events
+/// are validated against each other in date order.
 const BACKDATED_CASES: &[(Act, &str, &str)] = &[
     (Act::Repay, "created", "money may have come earlier"),
     (Act::Prepay, "created", "money may have come earlier"),
@@ -35,7 +36,7 @@ fn backdated_events_are_validated_in_date_order() {
             if *expected_status == "created" && fixture.reverse(*operation, &case) {
                 assert_eq!(fixture.ledger(), ledger, "{case}, taken back");
             }
-            // Whatever it is, a month that is closed takes none of it.
+            // A closed month rejects every kind of event.
             fixture = Fixture::new(layout, true);
             fixture.set_up(*operation);
             assert!(fixture.establish(MonthClosed, *operation));
@@ -46,7 +47,7 @@ fn backdated_events_are_validated_in_date_order() {
     }
 }
 
-/// The books are then those of a town where it never was, on every account.
+/// After the reversal, every account matches a bank in which the operation never happened.
 #[test]
 fn late_reversal_restores_all_balances() {
     let operations = ACTS.iter().filter(|operation| reversal_request(**operation).is_some() && operation.kind() != Resolves);
@@ -71,7 +72,7 @@ fn late_reversal_restores_all_balances() {
     }
 }
 
-/// A sale below the claim's worth: the bank has earned a part of the discount when the sale is taken back.
+/// A sale below face value: by the time it is reversed, the bank has earned part of the discount.
 #[test]
 fn reversing_a_sale_refunds_its_discount() {
     for layout in [Topology::OneBook, Topology::TwoShards] {

@@ -1,10 +1,11 @@
-//! What the bank itself does to an account whose other side is a customer of another shard: as within one book.
+//! Bank-initiated postings behave as they do within one book when the counterparty is a customer on another
+//! shard.
 
 use super::fixture::Fixture;
 use super::*;
 use fen_book::reversal::reversal_id;
 
-/// Days are closed through a day, and what is due over shards is paid.
+/// Closes all days through `day` and settles the cross-shard payments that are due.
 fn close(fixture: &mut Fixture, day: &str) {
     fixture.close_through(day);
     assert_eq!(fixture.pay_for_parts(), None);
@@ -36,7 +37,7 @@ fn bank_postings_incur_no_charge_and_do_not_prevent_dormancy() {
         assert_eq!(fixture.bank.pay(Transfer { user_data_128: 1, ..reversal }), Status::Created);
         close(&mut fixture, "2026-03-05");
         assert_eq!(fixture.observe().shop, before - 70, "neither is a payment of the shop's");
-        // It was paid on the 21st of January, and nobody but the bank has moved anything since.
+        // The shop was paid on 21 January, and only the bank has posted to its account since.
         assert_eq!(fixture.bank.pay(pay(9, fixture.shop, BANK, 1)), Status::DebitAccountIsDormant);
     });
 }

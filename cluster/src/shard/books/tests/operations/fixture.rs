@@ -1,4 +1,5 @@
-//! A bank with Anna, the shop and the mill, who are two shards' customers or will be, and what can be told of her.
+//! A test bank whose customers, Anna, the shop and the mill, are on two shards or will be after a split, and
+//! the state that can be observed for Anna.
 
 use super::*;
 use fen_api::wire;
@@ -7,35 +8,36 @@ use fen_book::receivables::order::{ReceivableAction, ReceivableOrder};
 use fen_terms::Day;
 use prost::Message;
 
-/// What each act moves.
+/// The amount that each operation moves.
 pub(super) const SUM: u128 = 100;
-/// What an exchange brings of dollars.
+/// The dollar amount of an exchange.
 pub(super) const DOLLARS: u128 = 15;
-/// The bank's account of dollars.
+/// The bank's dollar account.
 const DOLLAR_POSITION: AccountId = AccountId::new((u64::MAX as u128) << 64 | 3);
 const USD: LedgerCode = LedgerCode::new(840);
 const DAY: &str = "2026-01-20";
 
-/// The ids of what came before, and of the act; next to the former are those of circumstances.
+/// The ids of the prerequisite and of the operation under test. Circumstances use the ids that follow the
+/// former.
 pub(super) const BEFORE: u128 = 1_000;
 pub(super) const NOW: u128 = 2_000;
 
-/// What can be seen afterwards.
+/// The observable state after an operation.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(super) struct Observation {
     pub(super) anna: i128,
     pub(super) second: i128,
     pub(super) shop: i128,
     pub(super) bank: i128,
-    /// Anna's dollars.
+    /// Anna's dollar balance.
     pub(super) dollars: i128,
-    /// Reserved on Anna's account.
+    /// The amount reserved on Anna's account.
     pub(super) reserved: i128,
-    /// What she has paid to others this year, in yuan.
+    /// Her payments to others this year, in yuan.
     pub(super) used: i128,
-    /// What was spent under the rule of her account, and in how many payments.
+    /// The amount spent under her account's spending rule, and the number of payments.
     pub(super) spent: (i128, i128),
-    /// What she holds of claims.
+    /// The total of the receivable parts that she holds.
     pub(super) parts: i128,
 }
 
@@ -66,7 +68,7 @@ pub(super) struct Fixture {
 }
 
 impl Fixture {
-    /// `moves` says who gets another shard: Anna, or the others.
+    /// Creates the bank. `moves` selects whether Anna or the other customers move to the second shard.
     pub(super) fn new(layout: Topology, moves: bool) -> Self {
         let mut bank = Bank::new();
         bank.apply(0, kind::BEHAVE, &Behaviour::NEWEST.get().to_le_bytes());
@@ -102,7 +104,7 @@ impl Fixture {
         AccountId::new(self.anna.get() + 9)
     }
 
-    /// What every account has, on all shards together; those with nothing are left out.
+    /// Returns the net balance of every account across all shards, omitting zero balances.
     pub(super) fn ledger(&self) -> BTreeMap<AccountId, i128> {
         let mut ledger = BTreeMap::new();
         for account in self.bank.shards.iter().flat_map(ShardLedger::accounts) {
@@ -114,7 +116,7 @@ impl Fixture {
         ledger
     }
 
-    /// A line of `fen exec`, with accounts by their names.
+    /// Parses a line of `fen exec` in which accounts are given by name.
     pub(super) fn parse(&self, line: &str) -> ExecCommand {
         let accounts = [
             ("DOLLAR_POSITION", DOLLAR_POSITION),
@@ -133,7 +135,7 @@ impl Fixture {
         parsed.unwrap_or_else(|invalid| panic!("{line}: {}: {}", invalid.field, invalid.reason))
     }
 
-    /// Sends a line with one event where a gateway would; how its client hears of it.
+    /// Routes a line with one event as a gateway would, and returns the status that the client receives.
     #[allow(clippy::wildcard_enum_match_arm, reason = "a line of the table is one of these")]
     pub(super) fn send(&mut self, line: &str) -> &'static str {
         let home = self.bank.home(self.anna);
@@ -160,7 +162,7 @@ impl Fixture {
             ExecCommand::SetLimits(events) => {
                 let response = self.bank.apply(home, book_kind::SET_LIMITS, events.as_bytes());
                 match leaked(wire::Results::decode(&response[..]).unwrap().results.remove(0).name) {
-                    // It states what is to be, and says so however often.
+                    // Setting a limit is declarative, so a retry returns the same status.
                     "set" => "created",
                     other => other,
                 }
@@ -186,7 +188,7 @@ impl Fixture {
         }
     }
 
-    /// The first result of a shard, by name.
+    /// Applies a command on a shard and returns the status name of its first result.
     fn apply_for_status(&mut self, shard: usize, kind: u16, body: &[u8]) -> &'static str {
         let response = self.bank.apply(shard, kind, body);
         leaked(wire::LoanReply::decode(&response[..]).unwrap().results.remove(0).name)
@@ -205,7 +207,7 @@ impl Fixture {
         self.pay_for_parts().unwrap_or(status)
     }
 
-    /// Says of who is to hold a claim whether he is another shard's, as a gateway does.
+    /// Marks whether a receivable's future holder is on another shard, as a gateway does.
     fn mark_holders(&self, commands: &mut [AgreementOrder], debtor_shard: usize) {
         let AgreementAction::Receivable(ReceivableOrder { act: operation, .. }) = &mut commands[0].act else { return };
         let is_elsewhere = |holder: AccountId| {
@@ -223,7 +225,8 @@ impl Fixture {
         }
     }
 
-    /// Makes the payments over shards that claims wait for; says why the last one was refused, if it was.
+    /// Makes the cross-shard payments that receivables are waiting for. Returns the status of the last one if
+    /// it was rejected.
     pub(super) fn pay_for_parts(&mut self) -> Option<&'static str> {
         let mut rejected = None;
         for shard in 0..self.bank.shards.len() {
@@ -237,7 +240,7 @@ impl Fixture {
         rejected
     }
 
-    /// Tells a claim's books what became of a payment for a part of it.
+    /// Reports the outcome of a payment for a part to the shard that stores the receivable.
     pub(super) fn settle(&mut self, payment: &Transfer, is_paid: bool) -> &'static str {
         let operation = ReceivableAction::Settle { id: payment.id.get(), is_paid };
         let command = ReceivableOrder { receivable_id: payment.user_data_128, act: operation };
@@ -251,7 +254,7 @@ impl Fixture {
         self.apply_for_status(debtor_shard, book_kind::AGREEMENTS, &body)
     }
 
-    /// Orders a sale over shards, and leaves its payment to others.
+    /// Submits a cross-shard sale without making its payment.
     pub(super) fn submit_without_payment(&mut self, line: &str) -> Transfer {
         let ExecCommand::Agreements(_, mut commands) = self.parse(line) else { panic!("{line} is no order") };
         let debtor_shard = self.bank.home(commands[0].account_id);
@@ -265,7 +268,7 @@ impl Fixture {
         assert_eq!(self.send(line), "created", "{line}");
     }
 
-    /// What Anna may do, on both of her accounts; where nothing is said, everything.
+    /// Sets Anna's customer record for both of her accounts. Omitted fields impose no restriction.
     pub(super) fn set_record(&mut self, fields: &str) {
         for account in ["ANNA", "SECOND"] {
             let ledger = if fields.contains("ledger") { "" } else { r#","ledger":156"# };
@@ -276,7 +279,8 @@ impl Fixture {
         }
     }
 
-    /// Limits in another currency count what was paid in it; the story is told in yuan.
+    /// Returns the observable state in yuan. Limits in another currency would count the payments in that
+    /// currency instead.
     pub(super) fn observe_in_yuan(&mut self, circumstance: Condition) -> Observation {
         if circumstance != Condition::LimitsInDollars {
             return self.observe();
@@ -312,7 +316,7 @@ impl Fixture {
         }
     }
 
-    /// What has to be there before the act.
+    /// Sets up the prerequisites of an operation.
     pub(super) fn set_up(&mut self, operation: Act) {
         let product = PRODUCT_JSON.replace("\"7\"", "\"8\"").replace("true", "false");
         let needs_loan_product = matches!(operation.kind(), OperationKind::Borrows | OperationKind::Repays | OperationKind::Reverses | OperationKind::Agrees);
@@ -324,7 +328,7 @@ impl Fixture {
         }
     }
 
-    /// Pays out all that Anna has and has not reserved.
+    /// Withdraws all of Anna's unreserved funds.
     fn withdraw_all(&mut self) {
         let [pending, debits, _, credits] = self.bank.sum(self.anna);
         let all = pay(BEFORE + 1, self.anna, BANK, credits - debits - pending);
@@ -335,7 +339,8 @@ impl Fixture {
         self.send_ok(r#"{"op":"set_limits","events":[{"account_id":"ANNA","limit":"1000"}]}"#);
     }
 
-    /// Lets a circumstance begin. False where the rules do not let it, as something is left that it would strand.
+    /// Establishes a circumstance. Returns `false` if the rules forbid it because it would strand something
+    /// that is still open.
     pub(super) fn establish(&mut self, circumstance: Condition, operation: Act) -> bool {
         match circumstance {
             Condition::Unrestricted => {}
@@ -370,7 +375,8 @@ impl Fixture {
         true
     }
 
-    /// Who still has something is not closed; what keeps her from it is named.
+    /// Tries to close Anna's customer record. This fails while she still holds anything, with a status that
+    /// names the obstacle.
     #[allow(clippy::wildcard_enum_match_arm, reason = "nothing is left of the others")]
     fn close_anna(&mut self, operation: Act) -> bool {
         const CLOSE: &str = r#"{"op":"set_customer","account_id":"ANNA","state":"closed","ledger":156}"#;
@@ -395,14 +401,14 @@ impl Fixture {
             self.set_record(r#","state":"closed""#);
             return true;
         };
-        // A claim on another shard's debtor is known there: the gateway asks for it.
+        // A receivable whose debtor is on another shard is known only there, so the gateway queries for it.
         if expected_status != "customer_has_a_receivable" || self.bank.shards.len() == 1 {
             assert_eq!(self.send(CLOSE), expected_status, "{operation:?}");
         }
         false
     }
 
-    /// Lets it happen; how its client hears of it.
+    /// Executes an operation and returns the status that the client receives.
     pub(super) fn execute(&mut self, operation: Act) -> &'static str {
         if operation == Act::Lapse {
             self.bank.advance_seconds(60);
@@ -411,14 +417,14 @@ impl Fixture {
         self.send(&requests::request_for(operation))
     }
 
-    /// Takes it back; false where nothing does.
+    /// Reverses an operation. Returns `false` if it has no reversal.
     pub(super) fn reverse(&mut self, operation: Act, case: &str) -> bool {
         let Some(reversal) = requests::reversal_request(operation) else { return false };
         assert_eq!(self.send(&reversal), "created", "{case}, taken back");
         true
     }
 
-    /// The books are whole, and tell one story.
+    /// Asserts that every shard passes its audit and that its views are consistent.
     pub(super) fn check(&self, case: &str) {
         for books in &self.bank.shards {
             assert_eq!(books.shard().audit().faults, Vec::<String>::new(), "{case}");
@@ -427,7 +433,7 @@ impl Fixture {
     }
 }
 
-/// Names of statuses are few.
+/// Leaks a status name. There are only a few.
 fn leaked(name: String) -> &'static str {
     name.leak()
 }

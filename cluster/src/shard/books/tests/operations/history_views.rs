@@ -1,5 +1,5 @@
-//! What can be looked at afterwards tells one story: an account's balance, its statements by days of booking and of value, the change feed, the
-//! export, and the trial balance from which the general ledger is made.
+//! Checks that all views of history agree: an account's balance, its statements by booking date and by value
+//! date, the change feed, the export, and the trial balance on which the general ledger is based.
 
 use super::*;
 use fen_book::{Account, BusinessDate};
@@ -12,7 +12,7 @@ use fen_ledger::{LedgerResult, Direction, Period, StatementQuery};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-/// A shard's books, asked between two commands.
+/// A shard's ledger, queried between two commands.
 struct ShardHistory<'a>(&'a ShardLedger);
 
 impl Past for ShardHistory<'_> {
@@ -29,7 +29,7 @@ fn date(day: &str) -> BusinessDate {
     BusinessDate::new(Day::parse(day).unwrap().number())
 }
 
-/// What was credited less what was debited.
+/// Returns credits minus debits.
 fn net(account: &Account) -> i128 {
     signed(account.credits_posted) - signed(account.debits_posted)
 }
@@ -38,7 +38,7 @@ fn signed(amount: Amount) -> i128 {
     i128::try_from(amount.get()).unwrap()
 }
 
-/// What a record moves, where it does.
+/// Returns the amount that a record moves, or zero.
 fn moved_amount(record: &Transfer) -> i128 {
     match RecordKind::of(record) {
         RecordKind::Posted | RecordKind::PostPending => signed(record.amount),
@@ -46,7 +46,8 @@ fn moved_amount(record: &Transfer) -> i128 {
     }
 }
 
-/// Holds all that a shard tells against what it holds, and the statements of some of its customers.
+/// Checks everything that a shard reports against its balances, including the statements of the given
+/// customers.
 pub(super) fn check(books: &ShardLedger, customers: &[AccountId], cell: &str) {
     let book = books.shard().book();
     let feed_totals = feed_movements(books);
@@ -74,7 +75,8 @@ pub(super) fn check(books: &ShardLedger, customers: &[AccountId], cell: &str) {
     }
 }
 
-/// What an account had before a period and after it; its entries are the difference.
+/// Returns an account's opening and closing balances for a period, and checks that its entries make up the
+/// difference.
 fn period_balances(books: &ShardLedger, account_id: AccountId, period: Period, label: &str) -> (i128, i128) {
     let request =
         StatementQuery { account_id, period, direction: Direction::OldestFirst, after: None, limit: 1_000 };
@@ -90,8 +92,8 @@ fn period_balances(books: &ShardLedger, account_id: AccountId, period: Period, l
     (opening, closing)
 }
 
-/// What the change feed has moved on each account. The export has the same records, and the trial balance of a closed day what was booked
-/// by then.
+/// Returns each account's net movement according to the change feed. Also checks that the export has the same
+/// records and that the trial balance of a closed day matches the amounts booked by then.
 fn feed_movements(books: &ShardLedger) -> BTreeMap<AccountId, i128> {
     let history = ShardHistory(books);
     let page = feed::page(&history, &FeedRequest::default()).unwrap();

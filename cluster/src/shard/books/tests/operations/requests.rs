@@ -1,7 +1,8 @@
-//! How each act is asked for, in the JSON of `fen exec`: what has to be there before, the act itself, and what takes it back.
+//! The request for each operation, in the JSON of `fen exec`: its prerequisites, the operation itself, and
+//! its reversal.
 //!
-//! What the log can carry has its acts in [`of_command`], [`of_agreement`] and [`of_loan_event`]: a new command, order or event does not
-//! compile before it is named there.
+//! [`of_command`], [`of_agreement`] and [`of_loan_event`] map everything that the log can carry to
+//! operations, so a new command or event does not compile until it is listed there.
 
 use super::fixture::{BEFORE, DOLLARS, NOW, SUM};
 use super::*;
@@ -11,7 +12,7 @@ use fen_book::receivables::order::ReceivableAction;
 use fen_book::reversal::reversal_id;
 use fen_terms::Day;
 
-/// The acts by which a command is walked.
+/// Returns the operations that exercise a command.
 fn of_command(command: &Command<'_>) -> &'static [Act] {
     match command {
         Command::CreateTransfers(_) | Command::CreateTransfersWithBalances(_) => &[
@@ -32,8 +33,8 @@ fn of_command(command: &Command<'_>) -> &'static [Act] {
         Command::OpenAccounts(_) => &[Act::OpenWithBalance],
         Command::SetLimits(_) => &[Act::SetLimit],
         Command::Pulse => &[Act::Lapse],
-        // Orders on accounts and loans have an act each, below. The others are no act of a customer or a clerk: files are carried out by the
-        // acts above.
+        // Agreement and loan commands each have their own operation, below. The others are not customer or
+        // staff operations; payment files are executed through the operations above.
         Command::Agreements(_)
         | Command::Loans(_)
         | Command::Batch(_)
@@ -66,7 +67,7 @@ fn of_agreement(operation: &AgreementAction) -> &'static [Act] {
             ReceivableAction::Sell { .. } => {
                 &[Act::BuyPart, Act::SellPart, Act::TakeBackPurchase, Act::TakeBackSale]
             }
-            // The cluster's own, for each of these over shards.
+            // Internal: the cluster issues it for each of the above that crosses shards.
             ReceivableAction::Settle { .. } => &[],
         },
     }
@@ -91,7 +92,7 @@ fn of_loan_event(operation: &LoanAction) -> &'static [Act] {
     }
 }
 
-/// What has to be there before, is made in the order of these lines.
+/// Returns the requests that set up an operation's prerequisites, in execution order.
 pub(super) fn prerequisites(operation: Act) -> Vec<String> {
     let paid = || pay(BEFORE, "ANNA", "SHOP", "");
     let reserved =
@@ -153,7 +154,7 @@ pub(super) fn prerequisites(operation: Act) -> Vec<String> {
     }
 }
 
-/// The act. Time passes by itself.
+/// Returns the request for an operation. Expiry happens by the passage of time instead.
 #[allow(clippy::too_many_lines, reason = "a line for each act")]
 pub(super) fn request_for(operation: Act) -> String {
     let hundred = r#""amount":"100""#;
@@ -244,7 +245,7 @@ pub(super) fn request_for(operation: Act) -> String {
     line.to_owned()
 }
 
-/// What takes an act back, where something can.
+/// Returns the request that reverses an operation, if it is reversible.
 #[allow(clippy::wildcard_enum_match_arm, reason = "nothing takes the others back")]
 pub(super) fn reversal_request(operation: Act) -> Option<String> {
     Some(match operation {
@@ -271,7 +272,8 @@ pub(super) fn reversal_request(operation: Act) -> Option<String> {
         | Act::RepayAhead
         | Act::Prepay
         | Act::Recover => loan(3_001, "reverse", r#""event_id":"2000""#),
-        // What was entered late is corrected by another entry; a reservation is released; what takes back is done with; and what moves no money is ordered otherwise.
+        // A backdated entry is corrected by another entry, a reservation is released, a reversal is final,
+        // and an operation that moves no money is undone by a new command.
         _ => return None,
     })
 }
@@ -287,7 +289,8 @@ fn pay(id: u128, from: &str, to: &str, extra_fields: &str) -> String {
     )
 }
 
-/// Yuan from the first to the second, and dollars from the third to the fourth, or neither.
+/// Builds an atomic exchange: yuan from the first account to the second, and dollars from the third to the
+/// fourth.
 fn exchange(ids: [u128; 2], [payer, payee, from, to]: [&str; 4], extra_fields: [&str; 2]) -> String {
     format!(
         r#"{{"op":"create_transfers","events":[
@@ -297,7 +300,7 @@ fn exchange(ids: [u128; 2], [payer, payee, from, to]: [&str; 4], extra_fields: [
     )
 }
 
-/// As `fen reverse` takes a payment back.
+/// Builds a payment's reversal, as `fen reverse` does.
 fn reverse_payment(payment: u128, from: &str, to: &str) -> String {
     pay(reversal(payment), to, from, &format!(r#","user_data_128":"{payment}""#))
 }
@@ -309,7 +312,7 @@ fn claim(id: u128, debtor: &str, supplier: &str) -> String {
     )
 }
 
-/// A part is sold for what it is worth, so that the bank earns no discount on it.
+/// Builds the sale of a part at face value, so that the bank earns no discount on it.
 fn sale(id: u128, receivable: u128, from: &str, to: &str) -> String {
     format!(
         r#"{{"op":"sell_receivable","id":"{id}","receivable_id":"{receivable}","debtor_account_id":"MILL",

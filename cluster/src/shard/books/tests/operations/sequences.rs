@@ -1,4 +1,5 @@
-//! What follows on an act, or comes with it: tried again later, sent twice at once, in a linked chain, on to another shard.
+//! Operations in sequence or in combination: retried later, sent twice in one batch, in a linked chain, or
+//! continued on another shard.
 
 use super::requests::request_for;
 use super::fixture::{BEFORE, NOW};
@@ -8,14 +9,14 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::reversal::{further_reversal_id, reversal_id};
 use prost::Message;
 
-/// As `fen reverse` takes a payment back.
+/// Builds a payment's reversal, as `fen reverse` does.
 fn reversal_of(paid: &Transfer) -> Transfer {
     let id = reversal_id(paid.id);
     let reversal = pay(id.get(), paid.credit_account_id, paid.debit_account_id, paid.amount.get());
     Transfer { user_data_128: paid.id.get(), ..reversal }
 }
 
-/// Who was paid has spent the money: it cannot go back now, and can once there is some.
+/// The payee has spent the money, so the reversal fails at first and succeeds once there are funds.
 #[test]
 fn failed_reversal_succeeds_once_funds_are_available() {
     for layout in [Topology::OneBook, Topology::TwoShards] {
@@ -37,7 +38,7 @@ fn failed_reversal_succeeds_once_funds_are_available() {
     }
 }
 
-/// It is made once, and takes all that is there, from which node and however often it is asked for.
+/// The payment is made once and moves the entire remainder, whichever node requests it and however often.
 #[test]
 fn spending_rule_remainder_is_paid_across_shards() {
     for anna_moves in [false, true] {
@@ -63,7 +64,7 @@ fn spending_rule_remainder_is_paid_across_shards() {
     }
 }
 
-/// What a command with one event twice answers to both.
+/// Sends one command that contains the same event twice, and returns the status of each.
 #[allow(clippy::wildcard_enum_match_arm, reason = "an act is asked for by one of these")]
 fn send_duplicated(fixture: &mut Fixture, operation: Act) -> Vec<String> {
     let twice = |events: &[u8]| [events, events].concat();
@@ -107,7 +108,7 @@ fn send_duplicated(fixture: &mut Fixture, operation: Act) -> Vec<String> {
     }
 }
 
-/// One command that has an event twice does it once.
+/// A command that contains an event twice applies it once.
 #[test]
 fn duplicate_event_in_a_batch_is_applied_once() {
     for operation in ACTS.iter().copied().filter(|operation| *operation != Act::Lapse) {
@@ -129,7 +130,7 @@ fn duplicate_event_in_a_batch_is_applied_once() {
     }
 }
 
-/// A transfer of the table.
+/// Returns the transfer for an operation in the table.
 fn transfer(fixture: &Fixture, operation: Act) -> Transfer {
     let ExecCommand::CreateTransfers(events) = fixture.parse(&request_for(operation)) else {
         panic!("{operation:?} is no transfer")
@@ -137,11 +138,12 @@ fn transfer(fixture: &Fixture, operation: Act) -> Transfer {
     events[0]
 }
 
-/// Two acts as a linked chain come to what they come to one after the other, or to nothing where one of them would be refused.
+/// A linked chain of two operations has the same effect as running them in sequence, or no effect if either
+/// would be rejected.
 #[test]
 fn chain_is_equivalent_to_sequential_execution() {
     let chained = [Act::Pay, Act::MoveOwn, Act::Withdraw, Act::PaidByBank, Act::PaidByShop, Act::Reserve];
-    // Anna has enough for one payment, whatever limits her.
+    // Whichever limit applies, Anna has enough allowance for one payment.
     let tight_limits = [
         r#","day_max":"150""#,
         r#","balance_max":"100050""#,
@@ -184,7 +186,7 @@ fn chain_is_equivalent_to_sequential_execution() {
     }
 }
 
-/// Opening balances count together against what a customer may hold, in a chain, too.
+/// Opening balances count together towards a customer's balance limit, including within a chain.
 #[test]
 fn linked_openings_count_together() {
     for (balance_max, succeeds) in [("100199", false), ("100200", true)] {
@@ -205,7 +207,7 @@ fn linked_openings_count_together() {
     }
 }
 
-/// What an account in another currency is asked for is refused as such, and changes nothing.
+/// An operation on an account in another currency is rejected with a currency status and changes nothing.
 #[test]
 fn no_operation_mixes_currencies() {
     const TRANSFERS: &str = "accounts_must_have_the_same_ledger";
@@ -221,7 +223,7 @@ fn no_operation_mixes_currencies() {
         (Act::SetSweep, "SECOND", "sweep_account_not_allowed"),
     ];
     for layout in [Topology::OneBook, Topology::TwoShards] {
-        // Between shards a gateway looks at the currency of who is to hold a claim.
+        // Across shards, the gateway checks the currency of a receivable's future holder.
         let others = others.iter().filter(|(operation, ..)| layout == Topology::OneBook || *operation != Act::ConfirmClaim);
         for (operation, account, expected_status) in transfers.iter().chain(others) {
             let mut fixture = Fixture::new(layout, true);
@@ -239,7 +241,8 @@ fn no_operation_mixes_currencies() {
     }
 }
 
-/// Two gateways pay for a part that was sold, each before the other one is heard: the buyer pays once and holds it once.
+/// Two gateways pay for the same sold part, each before the other's result arrives. The buyer pays once and
+/// holds the part once.
 #[test]
 fn sale_settled_by_two_gateways_is_applied_once() {
     for first_status in [Status::Created, Status::ExceedsCredits] {
@@ -250,7 +253,7 @@ fn sale_settled_by_two_gateways_is_applied_once() {
         let is_paid = fixture.bank.pay(steps::mark_ledger_initiated(&payment)) == Status::Created;
         assert!(is_paid);
         assert_eq!(fixture.bank.pay(steps::mark_ledger_initiated(&payment)), Status::Exists, "the other gateway");
-        // What the first one heard may come behind what the other one says.
+        // The first gateway's result may arrive after the second gateway's report.
         let outcomes = [first_status == Status::Created, true].map(|is_paid| fixture.settle(&payment, is_paid));
         assert_eq!(outcomes, ["created", if first_status == Status::Created { "exists" } else { "created" }]);
         assert_eq!(fixture.observe(), before + expected_changes(Act::BuyPart, Condition::Unrestricted), "{first_status:?}");

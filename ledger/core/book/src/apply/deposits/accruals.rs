@@ -1,4 +1,4 @@
-//! Posting what deposits earned and were not paid; see `deposit/accruals.rs`.
+//! Posts the accrued but unpaid interest of deposits; see `deposit/accruals.rs`.
 
 use crate::bank_ids::bank_id;
 use crate::behaviour::Behaviour;
@@ -15,7 +15,7 @@ use fen_terms::Day;
 use std::collections::BTreeSet;
 
 impl Book {
-    /// Takes a deposit out of the sums, before its record changes; the next day-end counts it again.
+    /// Removes a deposit from the accrual totals before its record changes. The next day-end adds it again.
     pub(super) fn remove_from_accruals(&mut self, index: u32) {
         let Some(through) = self.deposits.accruals.through.filter(|_| self.deposits.accruals.is_included(index))
         else {
@@ -38,7 +38,7 @@ impl Book {
         accruals.enqueue(index);
     }
 
-    /// Moves the sums on to the beginning of a day.
+    /// Advances the accrual totals to the start of a day.
     fn advance_accruals(&mut self, next_day: Day) {
         let today = next_day.plus_days(-1).unwrap_or(next_day);
         let through = self.deposits.accruals.through.unwrap_or(next_day);
@@ -83,7 +83,7 @@ impl Book {
             let earned = Accruing { terms: own_terms }.earned_by(&balances, self.deposits.accrues_from(index), next_day);
             let current = balances.last().map_or(0, |(_, balance)| *balance);
             accruals.add_deposit(index, key, &earned, &Accruing { terms: group_terms_cache.get(key) }.shares(current, today));
-            // What counts from the day that begins is none of these balances.
+            // These balances exclude amounts whose value date is the day that is starting.
             if self.behaviour() >= Behaviour::FIFTH && self.deposits.record(index).since >= next_day.number() {
                 accruals.changed.push(index);
             }
@@ -93,8 +93,8 @@ impl Book {
         self.deposits.accruals = accruals;
     }
 
-    /// Posts what deposits earned and were not paid up to the beginning of a day: what of it is new since the day before.
-    /// Says how many transfers that takes.
+    /// Posts the change, since the previous day, in the interest accrued but unpaid at the start of a day.
+    /// Returns the number of transfers needed.
     pub(crate) fn accrue_deposits(&mut self, next_day: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) -> usize {
         if !self.deposits.has_any() {
             return 0;
@@ -109,7 +109,7 @@ impl Book {
         groups.into_iter().map(|group| self.post_accrued(group, timestamp, prefetch)).sum()
     }
 
-    /// Posts what is new of one group.
+    /// Posts the change in one group's accrued interest.
     fn post_accrued(&mut self, group: u32, timestamp: &mut Timestamp, prefetch: &Prefetch) -> usize {
         let accruals = &self.deposits.accruals;
         let product = self.deposits.accrual_product(group);
@@ -144,7 +144,8 @@ impl Book {
         if transfers.is_empty() {
             return 0;
         }
-        // What an account does not take, as it is closed or holds all that it can, the next day-end posts.
+        // If an account rejects the posting because it is closed or would overflow, the next day-end posts
+        // the amount.
         for (side, outcome) in posted_sides.into_iter().zip(run::<PostingBatch>(self, &transfers, *timestamp, prefetch))
         {
             if outcome.status == CreateTransferStatus::Created {

@@ -1,5 +1,5 @@
-//! Looking ahead, as for transfers: the memory that the next deposits of a day-end need is asked for together. Nothing is decided
-//! here.
+//! Prefetches, as for transfers, the memory that the next deposits of a day-end will need. This does not
+//! affect any result.
 
 use crate::book::Book;
 use crate::look_ahead::GROUP;
@@ -8,7 +8,8 @@ use crate::slots::hash_of;
 use fen_terms::Day;
 
 impl Book {
-    /// Brings near what settling the next deposits that wake by a day will read, and says how many they are.
+    /// Prefetches the data needed to settle the next deposits that are due by a day, and returns their
+    /// number.
     pub(super) fn prefetch_deposits(&self, due_by: Day) -> usize {
         let mut slots = [AccountSlot::ZERO; GROUP];
         let mut count = 0_usize;
@@ -17,7 +18,7 @@ impl Book {
             count = count.saturating_add(1);
         }
         let next = slots.iter().take(count);
-        // First the accounts, then the entries by which their ids are found.
+        // First the accounts, then their entries in the id index.
         let balances = next.clone().map(|slot| u64::from(self.accounts.get(*slot).debits_posted.is_zero()));
         let mut sink = balances.fold(0, |sink, balance| sink ^ balance);
         for slot in next {

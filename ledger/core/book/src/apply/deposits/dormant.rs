@@ -1,4 +1,4 @@
-//! Finding dormant accounts at day-end, and letting them pay again; see `deposit/dormant.rs`.
+//! Detects dormant accounts at day-end and reactivates them; see `deposit/dormant.rs`.
 
 use crate::agreement::status::AgreementStatus as Status;
 use crate::book::Book;
@@ -8,7 +8,8 @@ use crate::quantity::AccountId;
 use fen_terms::Day;
 
 impl Book {
-    /// Looks at no more than `room` deposits that may be dormant when a day begins, and says at how many.
+    /// Checks a limited number of deposits that may be dormant at the start of a day, and returns how many
+    /// were checked.
     pub(super) fn find_dormant(&mut self, next_day: Day, budget: usize) -> usize {
         let mut count = 0_usize;
         while count < budget {
@@ -28,7 +29,7 @@ impl Book {
         count
     }
 
-    /// The customer of a dormant account has shown up.
+    /// Reactivates a dormant account after its customer has made contact.
     pub(crate) fn reactivate(&mut self, account_id: AccountId) -> Status {
         let Some(slot) = self.accounts.slot_of(account_id) else { return Status::AccountNotFound };
         let is_open = |index: &u32| self.deposits.record(*index).is_open();

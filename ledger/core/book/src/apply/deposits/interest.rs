@@ -1,4 +1,5 @@
-//! What a deposit bears, as transfers: at day-end when a period is over or a term matures, and when it is closed.
+//! Posts deposit interest as transfers: at day-end when a period ends or a term matures, and when the deposit
+//! is closed.
 
 use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::bank_id;
@@ -20,15 +21,15 @@ use fen_deposits::{
 };
 use fen_terms::Day;
 
-/// What is to be posted to a deposit, with its sign for the holder.
+/// The amounts to post to a deposit, signed from the holder's point of view.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct Due {
     pub(crate) interest: i128,
-    /// Interest on what was overdrawn, where it is posted apart; never above zero.
+    /// Overdraft interest, if it is posted separately. Never positive.
     pub(crate) on_overdraft: i128,
     pub(crate) tax: i128,
     pub(crate) penalty: i128,
-    /// Whether it changes interest that was posted before.
+    /// Whether this corrects previously posted interest.
     pub(crate) is_correction: bool,
 }
 
@@ -37,12 +38,12 @@ impl Due {
         self.total_interest().saturating_add(self.tax).saturating_add(self.penalty)
     }
 
-    /// Interest on both sides of zero.
+    /// Returns credit interest plus overdraft interest.
     pub(crate) fn total_interest(self) -> i128 {
         self.interest.saturating_add(self.on_overdraft)
     }
 
-    /// Both together.
+    /// Returns the sum of both.
     pub(super) fn plus(self, other: Self) -> Self {
         Self {
             interest: self.interest.saturating_add(other.interest),
@@ -53,7 +54,7 @@ impl Due {
         }
     }
 
-    /// What the lines come to, less what was posted before.
+    /// Sums the lines and subtracts the amounts already posted.
     fn from_postings(lines: &[InterestPosting], record: &DepositRecord) -> Self {
         let sum = |kind: PostingKind| {
             let lines = lines.iter().filter(|line| line.what == kind);
@@ -71,8 +72,8 @@ impl Due {
 }
 
 impl Book {
-    /// Takes what an account costs, as far as it goes, less what was charged for payments that were taken back since. What is more of that is
-    /// paid to the account.
+    /// Debits an account's charges as far as its funds allow, less the fees for payments that have since been
+    /// reversed. If that refund is larger, the difference is credited to the account.
     pub(super) fn charge(&mut self, index: u32, charges: Amount, timestamp: &mut Timestamp, prefetch: &Prefetch) {
         let record = *self.deposits.record(index);
         self.deposits.record_mut(index).payments = 0;
@@ -113,7 +114,7 @@ impl Book {
         run::<PostingBatch>(self, &[transfer], *timestamp, prefetch);
     }
 
-    /// The whole life of a term deposit, up to a day.
+    /// Builds the complete history of a term deposit up to a day.
     pub(crate) fn term_deposit_history(&self, index: u32, through: Day) -> Deposit {
         let record = self.deposits.record(index);
         let opened_on = day(record.opened_on);
@@ -127,7 +128,7 @@ impl Book {
         Deposit { opened_on, through, closed_on: None, movements: movements.collect(), terms }
     }
 
-    /// The lines of a term deposit that is kept until it matures, and the day that it does.
+    /// Returns the postings of a term deposit that is held to maturity, and its maturity date.
     fn postings_to_maturity(&self, index: u32) -> Option<(Vec<InterestPosting>, Day)> {
         let deposit = self.term_deposit_history(index, Day::MAX);
         let matures_on = deposit.matures_on()?;
@@ -135,7 +136,7 @@ impl Book {
         Some((lines, matures_on))
     }
 
-    /// The postings of a term deposit, what is to be posted among them.
+    /// Calculates the postings of a term deposit, including those not posted yet.
     pub(crate) fn term_interest(&self, deposit: &Deposit) -> Result<Vec<InterestPosting>, DepositStatus> {
         if self.behaviour() >= Behaviour::FIFTH {
             interest_on_principal(deposit)
@@ -144,7 +145,8 @@ impl Book {
         }
     }
 
-    /// What of these lines is to be posted, each once, whatever is posted later.
+    /// Returns the amounts of these lines that are still due. Each is posted once, regardless of later
+    /// postings.
     fn amounts_due(&self, index: u32, lines: &[InterestPosting]) -> Due {
         let due = Due::from_postings(lines, self.deposits.record(index));
         if self.behaviour() < Behaviour::FIFTH {
@@ -160,7 +162,8 @@ impl Book {
         Due { penalty: penalty.saturating_add(penalties_charged), ..due }
     }
 
-    /// The day at whose beginning something is to be posted next; for a term deposit, of what is booked on `from` or later.
+    /// Returns the day at whose start the next posting is due. For a term deposit, considers only postings
+    /// booked on or after `from`.
     pub(super) fn next_posting(&self, index: u32, from: Day) -> Option<Day> {
         if !self.deposits.is_term(index) && self.behaviour() >= Behaviour::FIFTH {
             let period = self.open_period(index, day(self.deposits.record(index).from), None);
@@ -168,7 +171,7 @@ impl Book {
         }
         let mut booked = self.periods(index).map(|end| end.booked_on);
         let next = match self.deposits.matures_on(index) {
-            // Savings post one period after the other, however late.
+            // Savings post their periods in sequence, even when late.
             None => booked.next(),
             Some(matures_on) => {
                 booked.take_while(|on| *on < matures_on).chain([matures_on]).find(|on| *on >= from)
@@ -177,7 +180,7 @@ impl Book {
         next?.plus_days(1)
     }
 
-    /// The ends of a deposit's periods by its terms, from the one that is open on.
+    /// Returns the period ends of a deposit according to its terms, starting with the open period.
     fn periods(&self, index: u32) -> impl Iterator<Item = PeriodEnd> {
         let record = self.deposits.record(index);
         let running = self.running_deposit(&self.deposits.version(record.version).terms, day(record.opened_on));
@@ -185,8 +188,8 @@ impl Book {
         core::iter::successors(first, move |end| running.end_after(end.to))
     }
 
-    /// Sweeps, posts to deposits what is due before a day begins, and finds those that are dormant: at most `room` of all. Says how
-    /// many it looked at.
+    /// Runs sweeps, posts the amounts due before a day starts, and detects dormant deposits, within one
+    /// shared limit on the number of deposits. Returns how many were processed.
     pub(crate) fn settle_deposits(
         &mut self,
         next_day: Day,
@@ -207,7 +210,7 @@ impl Book {
             count = count.saturating_add(1);
             let owner = self.accounts.get(self.deposits.record(index).account).id;
             if !self.accounts.serves(owner) {
-                // Another shard has it now.
+                // The account has moved to another shard.
                 continue;
             }
             self.loans.business_date = Some(yesterday.max(self.loans.today()));
@@ -220,7 +223,7 @@ impl Book {
             };
             let tomorrow = next_day.plus_days(1);
             let next = if is_posted { self.next_posting(index, next_day) } else { tomorrow };
-            // Of savings, periods that were over for long are posted on the same day.
+            // For savings, all overdue periods are posted on the same day.
             let may_post_same_day = is_posted && !is_term && self.behaviour() >= Behaviour::FIFTH;
             let earliest = if may_post_same_day { Some(next_day) } else { tomorrow };
             self.deposits.wake_on(index, next.map(|next| next.max(earliest.unwrap_or(next))));
@@ -228,7 +231,8 @@ impl Book {
         count.saturating_add(self.find_dormant(next_day, budget.saturating_sub(count)))
     }
 
-    /// A term deposit has interest to be paid, or matures. False where the account does not take it.
+    /// Settles a term deposit that has interest due or matures. Returns `false` if the account rejects the
+    /// posting.
     fn settle_term(&mut self, index: u32, today: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
         let Some((mut lines, matures_on)) = self.postings_to_maturity(index) else {
             return self.behaviour() < Behaviour::FIFTH;
@@ -238,7 +242,8 @@ impl Book {
         if !self.post_due(index, due, timestamp, prefetch) {
             return false;
         }
-        // What was taken out early has a day of its own; what still is there goes on in its period.
+        // An early withdrawal is settled on its own day. The remaining balance continues in its regular
+        // period.
         let regular = self.periods(index).map(|end| end.booked_on).take_while(|on| *on <= today).last();
         let posted_on = if today >= matures_on { Some(today) } else { regular };
         self.add_uncompounded_interest(index, due.net());
@@ -251,7 +256,7 @@ impl Book {
         true
     }
 
-    /// Whether who withdraws money takes interest first that a deposit was paid and that earns nothing.
+    /// Returns whether a withdrawal is taken first from paid interest that does not compound.
     pub(crate) fn pays_interest_first(&self, index: u32) -> bool {
         let terms = &self.deposits.version(self.deposits.record(index).version).terms;
         let is_version_5 = self.behaviour() >= Behaviour::FIFTH;
@@ -260,8 +265,8 @@ impl Book {
         terms.compounding == Compounding::None && !(is_version_5 && is_earning)
     }
 
-    /// A deposit pays out: at first the interest that it was paid and that earns nothing. What goes beyond that is, of a certificate, a
-    /// part taken out early, settled at the end of the day.
+    /// Records a withdrawal, taken first from paid interest that does not compound. For a term deposit, any
+    /// excess is an early partial withdrawal and is settled at day-end.
     pub(crate) fn record_withdrawal(&mut self, index: u32, amount: Amount) {
         let today = self.loans.today();
         let idle = self.deposits.record(index).idle;
@@ -282,7 +287,7 @@ impl Book {
         }
     }
 
-    /// A term deposit begins anew with all that is there, by its product's terms of today.
+    /// Renews a term deposit with its entire balance, under the product's current terms.
     fn renew(&mut self, index: u32, from: Day) {
         let id = self.deposits.version(self.deposits.record(index).version).id;
         let (version, _) = self.deposits.product(id).expect("a deposit's product is kept");
@@ -296,7 +301,7 @@ impl Book {
         self.track_paid_interest(index, self.value_dated_balance(index));
     }
 
-    /// Posts what is due when a deposit is closed.
+    /// Posts the amounts due when a deposit is closed.
     pub(super) fn settle_at_close(
         &mut self,
         index: u32,
@@ -319,13 +324,15 @@ impl Book {
         if self.post_due(index, due, timestamp, prefetch) { Ok(()) } else { Err(Status::InterestRefused) }
     }
 
-    /// Posts interest, tax and penalty as one chain. False where the account does not take them; then nothing is posted.
+    /// Posts interest, tax and penalty as one linked chain. Returns `false`, and posts nothing, if the
+    /// account rejects them.
     pub(super) fn post_due(&mut self, index: u32, due: Due, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
         let record = *self.deposits.record(index);
         let account = *self.accounts.get(record.account);
         let product = self.deposits.version(record.version).id;
         self.record_closing_balance(record.account);
-        // What is taken back of interest was an expense, and what is given back of costs was income.
+        // Reversed interest is booked against interest expense, and refunded overdraft interest against
+        // interest income.
         let is_correction = (due.is_correction || self.deposits.is_term(index)) && self.behaviour() >= Behaviour::FIFTH;
         let interest_role = |amount: i128| {
             let basis = if is_correction && record.interest != 0 { record.interest } else { amount };

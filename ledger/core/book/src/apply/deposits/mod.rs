@@ -1,4 +1,4 @@
-//! Deposit products and deposits on the book: plan, then write.
+//! Applies deposit products and deposit operations to the book. Each is validated first, then written.
 
 mod accruals;
 mod dormant;
@@ -24,7 +24,7 @@ use crate::status::CreateTransferStatus;
 use fen_deposits::{DepositStatus, Term};
 use fen_terms::Day;
 
-/// A deposit that can be opened.
+/// A validated plan for opening a deposit.
 struct OpeningPlan {
     slot: AccountSlot,
     version: u32,
@@ -56,7 +56,7 @@ impl Book {
         match self.deposits.product(product.id) {
             Some((_, existing)) if *existing == product => return Status::Exists,
             Some((_, existing)) if existing.ledger != product.ledger => return Status::LedgerMustNotChange,
-            // Nobody tells the books which withdrawal from savings had notice.
+            // The ledger has no way of knowing which savings withdrawals were made with notice.
             None if self.behaviour() >= Behaviour::FIFTH
                 && product.terms.early.is_some()
                 && product.terms.term.is_none() =>
@@ -85,7 +85,8 @@ impl Book {
         Status::Created
     }
 
-    /// Notes since when a product's newest version is in force. Where it posts interest on other days, all savings under it do.
+    /// Records the date from which a product's newest version is in force. If it changes the posting dates,
+    /// reschedules all of the product's savings deposits.
     fn begin_version(&mut self, id: u128, posting_dates_changed: bool) {
         let Some((version, _)) = self.deposits.product(id) else { return };
         if let Some(today) = self.loans.business_date {
@@ -172,7 +173,8 @@ impl Book {
         Ok(OpeningPlan { slot, version, on, renews: renews && product.terms.term.is_some() })
     }
 
-    /// The day of an order: the bank's own, which the first order of a bank begins.
+    /// Returns the date of an operation, which must be the business date. A bank's first operation sets that
+    /// date.
     fn deposit_day(&self, operation: &AgreementOrder) -> Result<Day, Status> {
         let requested = Some(operation.effective_on.get()).filter(|number| *number != 0);
         let requested =

@@ -1,4 +1,5 @@
-//! What of a deposit's balance is interest that earns nothing, as the book's own postings change it; see `deposit/paid_interest.rs`.
+//! Tracks the part of a deposit's balance that is paid, non-compounding interest, as the book's own postings
+//! change it; see `deposit/paid_interest.rs`.
 
 use crate::behaviour::Behaviour;
 use crate::book::Book;
@@ -9,14 +10,14 @@ use fen_deposits::TakenBack;
 use fen_terms::Day;
 
 impl Book {
-    /// What counts of a deposit's balance by now.
+    /// Returns a deposit's balance, excluding amounts with a future value date.
     pub(super) fn value_dated_balance(&self, index: u32) -> i128 {
         let account = self.accounts.get(self.deposits.record(index).account);
         balance(account).saturating_sub(self.deposits.details.future_valued(index))
     }
 
-    /// Follows such interest by the day from now on, where it goes first when money is withdrawn; of a certificate once there is some.
-    /// `opening` is what today began with.
+    /// Starts tracking paid interest by day if withdrawals take it first; for a term deposit, only once there
+    /// is some. `opening` is the balance at the start of today.
     pub(super) fn track_paid_interest(&mut self, index: u32, opening: i128) {
         if self.behaviour() < Behaviour::FIFTH {
             return;
@@ -30,13 +31,13 @@ impl Book {
         }
     }
 
-    /// Brings a deposit's record up to date.
+    /// Updates the non-compounding interest in a deposit's record.
     pub(super) fn refresh_uncompounded_interest(&mut self, index: u32) {
         let balance = balance(self.accounts.get(self.deposits.record(index).account));
         self.deposits.refresh_idle(index, balance);
     }
 
-    /// Interest less tax was posted when a day was over, and earns nothing itself.
+    /// Records interest, net of tax, that was posted at day-end and does not compound.
     pub(super) fn add_uncompounded_interest(&mut self, index: u32, net: i128) {
         let (today, current_balance) = (self.loans.today(), self.value_dated_balance(index));
         self.track_paid_interest(index, current_balance.saturating_sub(net));
@@ -49,8 +50,8 @@ impl Book {
         }
     }
 
-    /// Interest that paid for what was overdrawn, by value date, lies on the account no more, and what being overdrawn cost does not
-    /// earn on.
+    /// Clamps the non-compounding interest: interest that covered an overdraft, by value date, is no longer
+    /// in the account, and overdraft interest does not compound.
     pub(super) fn clamp_uncompounded_interest(&mut self, index: u32) {
         if self.behaviour() < Behaviour::FIFTH {
             return;
@@ -67,8 +68,9 @@ impl Book {
         }
     }
 
-    /// Some of what moved counts from other days, as far as interest is withdrawn first, and further interest, which is posted by now, from
-    /// its own. Says how much more earns from each day on; what stood at the ends of days that are over is not changed here.
+    /// Applies a value date change to paid interest that is withdrawn first. The additional interest in
+    /// `posted`, which is already posted, counts from its own dates. Returns the change in the
+    /// interest-earning balance from each day on. The closing balances of past days are not changed here.
     pub(super) fn correct_paid_interest(
         &mut self,
         index: u32,
@@ -84,8 +86,8 @@ impl Book {
         balance_changes
     }
 
-    /// A payment that brought savings an amount, or took it, was taken back just now: what of the balance is such interest is from now on
-    /// as if neither had been.
+    /// Handles the reversal of a payment into or out of savings. From now on, paid interest is tracked as if
+    /// neither the payment nor its reversal had occurred.
     pub(crate) fn restore_paid_interest_on_reversal(
         &mut self,
         index: u32,
@@ -96,7 +98,8 @@ impl Book {
         let (booked_on, today) = (self.spending_day(paid_at), self.loans.today());
         let paid_on = self.deposits.specified_value_date(index, payment).unwrap_or(booked_on);
         let opened_on = day(self.deposits.record(index).opened_on);
-        // What was paid before it was a deposit is no part of its days, and what is good later was not counted yet.
+        // A payment booked before the deposit was opened is not part of its history, and one with a future
+        // value date has not been counted yet.
         if paid_at.is_zero() || booked_on < opened_on || paid_on > today || self.deposits.is_term(index) {
             return;
         }

@@ -1,7 +1,8 @@
-//! What savings bear and cost, period by period: at day-end when one is over, and up to the day on which they are closed.
+//! Settles the interest and charges of savings period by period: at day-end when a period ends, and up to the
+//! closing date when the deposit is closed.
 //!
-//! A period goes by the version of the product that was in force when it was earned, whenever it is booked; books before behaviour
-//! version 5 take the newest one.
+//! A period uses the product version that was in force when the interest was earned, regardless of when it is
+//! booked. Before behaviour version 5, the newest version is used.
 
 use super::interest::Due;
 use crate::agreement::status::AgreementStatus as Status;
@@ -14,19 +15,19 @@ use crate::quantity::{Amount, Timestamp};
 use fen_deposits::{BalanceRule, ChangeRule, DepositStatus, EarnedInPeriod, PeriodEnd};
 use fen_terms::{Day, Money};
 
-/// A stretch of savings whose interest is not posted.
+/// A savings period whose interest is not posted yet.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OpenPeriod {
-    /// The place of the product's version by which it earns.
+    /// The index of the product version that applies.
     pub(crate) version: u32,
     pub(crate) from: Day,
-    /// The first day after it.
+    /// The first day after the period.
     pub(crate) to: Day,
-    /// Its end by the terms; nothing where the deposit ends within it.
+    /// The scheduled end of the period; `None` if the deposit is closed before then.
     pub(crate) end: Option<PeriodEnd>,
 }
 
-/// Adds an amount to what stands from a day on.
+/// Adds an amount to all balances from a day on.
 fn add_from(balances: &mut Vec<(Day, i128)>, from: Day, amount: i128) {
     let position = balances.partition_point(|(on, _)| *on < from);
     if balances.get(position).is_none_or(|(on, _)| *on > from) {
@@ -43,7 +44,7 @@ pub(super) fn day_before(day: Day) -> Day {
 }
 
 impl DepositRecord {
-    /// The month up to which an account was charged by the month when it ceased to earn, if it was.
+    /// Returns the last month for which the monthly fee was charged when the deposit was closed, if any.
     pub(crate) fn charged_month(&self) -> Option<i32> {
         let last = day_before(day(self.from)).max(day(self.opened_on));
         (self.state & MONTH_CHARGED != 0).then(|| month(last))
@@ -51,7 +52,8 @@ impl DepositRecord {
 }
 
 impl Book {
-    /// The period of savings that begins on a day, up to a day on which they end.
+    /// Returns the savings period that starts on `from`, cut off at the closing date `ends_on` if there is
+    /// one.
     pub(crate) fn open_period(&self, index: u32, from: Day, ends_on: Option<Day>) -> Option<OpenPeriod> {
         let id = self.deposits.version(self.deposits.record(index).version).id;
         let (newest, _) = self.deposits.product(id)?;
@@ -63,7 +65,7 @@ impl Book {
         let versions: Vec<u32> = savings.map(|(version, _)| version).collect();
         let (mut period, mut last) = (None, Day::MAX);
         for version in versions.into_iter().rev() {
-            // A version holds for the whole period in which it comes into force, and for none before.
+            // A version applies to the entire period in which it comes into force, and to no earlier period.
             if in_force_since(version) > last.max(from) {
                 break;
             }
@@ -72,19 +74,21 @@ impl Book {
         period
     }
 
-    /// The same by one version of the product, and the last day on which a further one changes it.
+    /// Returns the period under one product version, and the last day on which a newer version would still
+    /// apply to it.
     fn period_under_version(&self, version: u32, index: u32, from: Day, ends_on: Option<Day>) -> (Option<OpenPeriod>, Day) {
         let terms = &self.deposits.version(version).terms;
         let end = self.running_deposit(terms, day(self.deposits.record(index).opened_on)).end_after(from);
         let end = end.filter(|end| ends_on.is_none_or(|ends_on| end.to <= ends_on));
         let Some(to) = end.map(|end| end.to).or(ends_on) else { return (None, Day::MAX) };
-        // The rate of the day on which an account is closed counts for all of the period, where one rate does.
+        // If a single rate applies to the period, it is the rate on the day the account is closed.
         let uses_closing_day_rate = end.is_none() && terms.change_rule == ChangeRule::RateOfPostingDay;
         let last = if uses_closing_day_rate { to } else { day_before(to) };
         (Some(OpenPeriod { version, from, to, end }), last)
     }
 
-    /// What savings bore in a period, and what they cost beside the overdrawn days that were charged for.
+    /// Calculates the interest and charges of a savings period, excluding the overdrawn days that were
+    /// already charged.
     pub(crate) fn interest_and_charges(
         &self,
         index: u32,
@@ -110,7 +114,7 @@ impl Book {
         Ok((due, periodic_charges))
     }
 
-    /// What an account costs by the month and the payment.
+    /// Calculates an account's monthly and per-payment charges.
     fn periodic_charges(&self, index: u32, product: &DepositProduct, (from, to): (Day, Day)) -> Amount {
         let record = self.deposits.record(index);
         if product.charges == Charges::default() {
@@ -118,7 +122,8 @@ impl Book {
         }
         let opened_on = day(record.opened_on);
         let is_first = from <= opened_on;
-        // Each month that begins in the period counts, and the rest of the one in which it was opened, unless that was charged before.
+        // Count each month that starts in the period, plus the rest of the opening month unless it was
+        // already charged.
         let months = month(day_before(to)).saturating_sub(month(day_before(from.max(opened_on))));
         let has_partial_first_month = is_first && opened_on.ymd().2 > 1 && record.state & MONTH_CHARGED == 0;
         let months = u32::try_from(months).unwrap_or(0).saturating_add(u32::from(has_partial_first_month));
@@ -133,7 +138,7 @@ impl Book {
         product.charges.for_period(is_first, months, payments)
     }
 
-    /// A period of savings is over. False where the account does not take what is due.
+    /// Settles a savings period that has ended. Returns `false` if the account rejects the posting.
     pub(super) fn settle_period(
         &mut self,
         index: u32,
@@ -145,11 +150,11 @@ impl Book {
         let period = self.open_period(index, day(self.deposits.record(index).from), None);
         let Some((period, end)) = period.and_then(|period| Some((period, period.end?))) else { return true };
         if is_version_5 && end.booked_on >= next_day {
-            // By the terms of today it ends later than by those of its first day.
+            // Under the current terms, the period ends later than under the terms of its first day.
             return true;
         }
         let balances = self.deposit_balances(index);
-        // Books before behaviour version 5 have none of this.
+        // Always empty before behaviour version 5.
         let mut charged = self.deposits.details.overdrawn(index);
         let (due, periodic_charges) = match self.interest_and_charges(index, &period, &balances, &mut charged) {
             Ok(interest_and_charges) => interest_and_charges,
@@ -165,13 +170,14 @@ impl Book {
         let first_needed_day = self.first_needed_day(period.version, end.to);
         let (uncompounded, net) = (self.deposits.record(index).idle, due.net());
         if is_version_5 && end.compounds {
-            // However late it is booked, it earns from the next period's first day on.
+            // The interest compounds from the first day of the next period, however late it is booked.
             let today = self.loans.today();
             self.deposits.shift(index, (first_needed_day, today), uncompounded.saturating_add(net));
         }
         let record = self.deposits.record_mut(index);
         (record.version, record.from) = (period.version, end.to.number());
-        // Charges are taken behind the interest of the last day, and before that of the next one.
+        // Charges are debited after interest booked on the period's last day, but before interest booked on
+        // the next day.
         let is_paid_first = !is_version_5 || end.booked_on < end.to;
         if end.compounds {
             self.deposits.record_mut(index).idle = 0;
@@ -191,13 +197,15 @@ impl Book {
         true
     }
 
-    /// The first day whose balance the period that begins on a day needs: a half month counts with what stood on its eve.
+    /// Returns the first day whose balance is needed by the period that starts on the given day. A half month
+    /// uses the previous day's balance.
     fn first_needed_day(&self, version: u32, period_start: Day) -> Day {
         let uses_previous_day = self.deposits.version(version).terms.balance == BalanceRule::HalfMonths;
         if uses_previous_day && self.behaviour() >= Behaviour::FOURTH { day_before(period_start) } else { period_start }
     }
 
-    /// By the older rules a balance that is too large earns nothing, and is charged all the same.
+    /// Calculates only the charges. Under the older rules, a balance that is too large earns no interest but
+    /// is still charged.
     fn charges_only(&self, index: u32, period: &OpenPeriod, balances: &[(Day, i128)]) -> (Due, Amount) {
         let product = self.deposits.version(period.version);
         let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
@@ -206,7 +214,8 @@ impl Book {
         (Due::default(), self.periodic_charges(index, product, days).saturating_add(overdrawn))
     }
 
-    /// Savings are closed: each period that is over is settled as such, and the open one as if it ended that day.
+    /// Settles savings on closure: each completed period separately, and the open period as if it ended
+    /// today.
     pub(super) fn settle_savings_at_close(
         &mut self,
         index: u32,
@@ -224,7 +233,8 @@ impl Book {
             (due, periodic_charges) = (due.plus(period_due), periodic_charges.saturating_add(period_charges));
             awaiting_compounding = awaiting_compounding.saturating_add(period_due.net());
             if period.end.is_some_and(|end| end.compounds) && self.behaviour() >= Behaviour::FIFTH {
-                // Interest that there was no room for earns, or costs, since its period ended.
+                // Interest that could not be posted in time compounds from the end of its period, whether it
+                // is positive or negative.
                 let since = self.first_needed_day(period.version, period.to);
                 add_from(&mut balances, since, core::mem::take(&mut awaiting_compounding));
             }
@@ -243,7 +253,7 @@ impl Book {
         Ok(())
     }
 
-    /// The next period of savings that end on a day.
+    /// Returns the next period to settle for savings that are closed on `today`.
     pub(crate) fn closing_period(&self, index: u32, from: Day, today: Day) -> OpenPeriod {
         let version = self.deposits.record(index).version;
         let remainder = OpenPeriod { version, from, to: today, end: None };
@@ -255,7 +265,7 @@ impl Book {
         OpenPeriod { version: newest.map_or(version, |(newest, _)| newest), ..remainder }
     }
 
-    /// Whether the month of a deposit's last day is paid for, as [`MONTH_CHARGED`] has it.
+    /// Returns the [`MONTH_CHARGED`] flag if the fee for the month of a deposit's last day has been charged.
     pub(super) fn month_charged_at_close(&self, index: u32, today: Day) -> u32 {
         let record = self.deposits.record(index);
         let opened_on = day(record.opened_on);
@@ -270,7 +280,8 @@ impl Book {
         }
     }
 
-    /// Whether another product charged an account for the month in which it becomes a deposit again.
+    /// Returns the flag that shows whether a previous product already charged the account for the month in
+    /// which it becomes a deposit again.
     pub(super) fn month_charged_before(&self, slot: crate::quantity::AccountSlot, on: Day) -> u32 {
         let before = self.deposits.of_account(slot).and_then(|index| self.deposits.record(index).charged_month());
         if before == Some(month(on)) { MONTH_CHARGED } else { 0 }

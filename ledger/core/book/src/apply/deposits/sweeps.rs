@@ -1,4 +1,4 @@
-//! Sweeps on the book: agreed, carried out at day-end, ended; see [`sweep`](crate::deposit::sweep).
+//! Sets up sweeps, executes them at day-end and ends them. See [`sweep`](crate::deposit::sweep).
 
 use crate::account::AccountFlags;
 use crate::agreement::status::AgreementStatus as Status;
@@ -49,12 +49,12 @@ impl Book {
         Status::Created
     }
 
-    /// A deposit earns no more.
+    /// Removes the sweep of a deposit that no longer earns interest.
     pub(super) fn remove_sweep(&mut self, deposit_index: u32) {
         self.deposits.sweeps.remove(deposit_index);
     }
 
-    /// Sweeps at most `room` accounts before a day begins, and says how many it looked at.
+    /// Sweeps accounts before a day starts, up to the given budget. Returns the number of accounts examined.
     pub(super) fn sweep_deposits(
         &mut self,
         starting_day: Day,
@@ -83,7 +83,7 @@ impl Book {
         count
     }
 
-    /// What of an account's money may be swept.
+    /// Returns the part of an account's balance that may be swept.
     fn sweepable_amount(&self, slot: AccountSlot) -> i128 {
         let account = self.accounts.get(slot);
         let agreements = self.purposes.get(slot);
@@ -101,7 +101,8 @@ impl Book {
         available_balance(account).saturating_sub(held).max(0)
     }
 
-    /// Sweeps one account. Says whether it is below its floor all the same: the savings may have more tomorrow.
+    /// Sweeps one account. Returns whether it is still below its floor, since the savings account may have
+    /// more funds tomorrow.
     fn sweep(&mut self, deposit_index: u32, agreement: &SweepEntry, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
         let slots = [deposit_index, agreement.to].map(|deposit_index| self.deposits.record(deposit_index).account);
         let [source, other] = slots.map(|slot| *self.accounts.get(slot));
@@ -131,7 +132,7 @@ impl Book {
         };
         let outcomes = run::<PostingBatch>(self, &[transfer], *timestamp, prefetch);
         let is_swept = outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created);
-        // A customer who uses one of the two accounts knows of the other.
+        // Activity on either account counts as activity on both.
         let last_activity_on = [deposit_index, agreement.to].map(|deposit_index| self.deposits.record(deposit_index).last_activity_on).into_iter().max();
         for deposit_index in [deposit_index, agreement.to] {
             self.deposits.record_mut(deposit_index).last_activity_on = last_activity_on.unwrap_or_default();
@@ -139,7 +140,7 @@ impl Book {
         shortfall > 0 && (!is_swept || amount < shortfall)
     }
 
-    /// What is agreed on an account's money at the end of a day.
+    /// Returns the end-of-day sweep configured for an account.
     pub fn sweep_of(&self, account_id: AccountId) -> Option<Sweep> {
         let deposit_index = self.deposits.of_account(self.accounts.slot_of(account_id)?)?;
         self.deposits.sweeps.get(deposit_index).copied()

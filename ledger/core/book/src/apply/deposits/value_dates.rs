@@ -1,17 +1,20 @@
-//! Value dates: a transfer that was booked on one day, and earns, or costs, from another.
+//! Value dates: a transfer is booked on one date but earns or is charged interest from another.
 //!
-//! A plain transfer counts from the day on which it is booked. Afterwards it can be said from which day it counts: money that came
-//! late by the bank's fault, a cheque that is good two days later, a wrong entry that was reversed. What the deposit held on the days
-//! between is changed, and its interest follows from that.
+//! By default a transfer's value date is its booking date. It can be changed afterwards, for example for
+//! funds that the bank credited late, a cheque that clears two days later, or an erroneous entry that was
+//! reversed. This changes the deposit's balance on the days in between, and therefore its interest.
 //!
-//! A day to come is one, too: until then the money is on the account and earns nothing, or, if it went, earns on.
+//! A value date may also be in the future. Until then, credited funds are on the account but earn nothing,
+//! and debited funds continue to earn.
 //!
-//! What the books posted by themselves counts as its terms say, and from no other day.
+//! The value date of a transfer posted by the ledger itself is set by the terms and cannot be changed.
 //!
-//! **Invariants.** Said twice, it counts once; said again with another day, that one holds. Where interest was posted for some of the
-//! days already, the difference is posted at once. It depends on balances that the books have forgotten, so who gives the order
-//! reckons it from the account's history; without that it can be told here for one rate on every balance, each sum for itself.
-//! Certificates keep all of their days, so theirs is exact by any terms, and comes with the next posting.
+//! **Invariants.** Setting a value date is idempotent, and setting a different date replaces the earlier one.
+//! If interest has already been posted for some of the affected days, the difference is posted immediately.
+//! The difference depends on past balances that the book no longer holds, so the caller calculates it from
+//! the account's history. Without that, it can be calculated here only if one rate applies to every balance,
+//! so that each amount can be treated separately. Term deposits retain all of their daily balances, so their
+//! correction is exact under any terms and is included in the next posting.
 
 use super::interest::Due;
 use super::periods::day_before;
@@ -33,7 +36,7 @@ use fen_deposits::{
 };
 use fen_terms::Day;
 
-/// Whether interest on a sum is the same whatever else is on the account.
+/// Returns whether the interest on an amount is independent of the rest of the balance.
 fn is_linear(terms: &DepositTerms) -> bool {
     let has_one_rate = terms.tiers.len() == 1 && terms.changes.iter().all(|change| change.tiers.len() == 1);
     has_one_rate
@@ -44,10 +47,10 @@ fn is_linear(terms: &DepositTerms) -> bool {
         && terms.overdraft.is_none()
 }
 
-/// What a deposit's transfer brought it, the day from which that counts, and the one from which it is to count.
+/// A change of value date: the transfer's effect on a deposit, its current value date and its new one.
 struct ValueDateMove {
     deposit_index: u32,
-    /// Its id; of what took a payment back, that payment's, and that it did.
+    /// The transfer's id. For a reversal, the id of the reversed payment and `true`.
     payment: (u128, bool),
     amount: i128,
     from: Day,
@@ -55,27 +58,28 @@ struct ValueDateMove {
 }
 
 impl ValueDateMove {
-    /// How much more stood there at the ends of the days from one to another.
+    /// Returns the change in the end-of-day balance, and the date range to which it applies.
     fn balance_delta(&self) -> (i128, (Day, Day)) {
         let balance_delta = if self.to < self.from { self.amount } else { self.amount.saturating_neg() };
         (balance_delta, (self.to.min(self.from), self.to.max(self.from)))
     }
 
-    /// What that changes of what is known of a deposit's days.
+    /// Returns the resulting change to the deposit's recorded daily balances.
     fn to_change(&self, paid: &PaidInterest, today: Day) -> ValueDateChange {
         paid.revalued(self.payment, self.amount, (self.from, self.to), today)
     }
 }
 
 impl Book {
-    /// What a transfer that was posted brought an account, or below zero took from it; and its record there.
+    /// Returns the amount by which a posted transfer credited an account (negative for a debit), and its
+    /// record on that account.
     fn posted_movement(
         &self,
         account_id: AccountId,
         transfer_id: TransferId,
         prefetch: &Prefetch,
     ) -> Option<(i128, Transfer)> {
-        // Where payer and payee are on two shards, a step of the payment moves the account.
+        // If payer and payee are on different shards, the account is moved by one step of the payment.
         let is_fifth = self.behaviour() >= Behaviour::FIFTH;
         let steps = if is_fifth { &POSTING_STEPS[..] } else { &[] };
         let voids = if is_fifth { TransferFlags::VOID_PENDING_TRANSFER } else { TransferFlags::NONE };
@@ -90,7 +94,7 @@ impl Book {
         Some((amount, *transfer_record))
     }
 
-    /// Lets a transfer of a deposit count from a day.
+    /// Sets the value date of a transfer on a deposit.
     pub(crate) fn value_transfer(
         &mut self,
         operation: &AgreementOrder,
@@ -136,10 +140,10 @@ impl Book {
             return Status::InterestRefused;
         }
         if self.deposits.version(record.version).terms.compounding != Compounding::None {
-            // What was posted too much, or too little, earned interest itself since then.
+            // Interest that was overpaid or underpaid has itself earned interest since then.
             self.deposits.shift(deposit_index, (from, today), due.net());
         } else if let Some(paid) = self.deposits.paid_interest(deposit_index) {
-            // What of the balance is interest follows anew from what counts from each day.
+            // Recalculate the interest part of the balance from the amounts valued on each day.
             let delta = self.correct_paid_interest(deposit_index, &movement_change.to_change(&paid, today), &posted);
             let end_dates = delta.iter().skip(1).map(|(on, _)| *on).chain([today]);
             for ((start, delta), end_dates) in delta.iter().zip(end_dates) {
@@ -160,7 +164,8 @@ impl Book {
         Status::Created
     }
 
-    /// What interest that is posted lacks if a transfer counts from another day; and the days from which that is there, less its tax.
+    /// Calculates the correction to posted interest when a transfer's value date changes. Also returns the
+    /// amounts net of tax, each with the date from which it counts.
     fn interest_correction(
         &self,
         movement_change: &ValueDateMove,
@@ -172,7 +177,7 @@ impl Book {
         if terms.term.is_some() || first >= from {
             return Ok((Due::default(), Vec::new()));
         }
-        // Who knows the account's history knows the difference to the cent.
+        // A caller with the account's history can calculate the difference exactly.
         let specified = specified.filter(|_| self.behaviour() >= Behaviour::FIFTH || !is_linear(terms));
         let tracked = self.deposits.paid_interest(movement_change.deposit_index).filter(|_| terms.overdraft.is_none());
         let lines = match (&tracked, specified) {
@@ -195,14 +200,14 @@ impl Book {
         };
         let due = Due { interest, tax: tax.saturating_neg(), is_correction: true, ..Due::default() };
         let calculated_net = posted.iter().fold(0_i128, |sum, (_, net)| sum.saturating_add(*net));
-        // What else is stated belongs to the last posting.
+        // Attribute the rest of the specified correction to the last posting.
         let last = self.running_deposit(terms, day(record.opened_on)).end_after(day_before(from));
         posted.push((last.map_or(from, |end| end.booked_on), due.net().saturating_sub(calculated_net)));
         Ok((due, posted))
     }
 
-    /// The same by posting, of a deposit whose value days are remembered: what they come to with the transfer on its new day, less what
-    /// they came to before.
+    /// Calculates the correction per posting for a deposit whose value dates are recorded: the interest with
+    /// the transfer on its new date, minus the interest before.
     fn correction_by_value_days(
         &self,
         terms: &DepositTerms,
@@ -213,7 +218,7 @@ impl Book {
         let opened_on = day(self.deposits.record(movement_change.deposit_index).opened_on);
         let lines = |paid: &PaidInterest| {
             let movements = paid.movements(balance).filter(|movement| movement.on < from).collect();
-            // Nobody tells the books which withdrawal from savings had notice.
+            // The ledger does not record which withdrawals from savings were made with notice.
             let terms = DepositTerms { early: None, ..terms.clone() };
             let deposit = Deposit { opened_on, through: from, closed_on: None, movements, terms };
             interest_on_balance(&deposit, &paid.reversals())
@@ -227,7 +232,8 @@ impl Book {
         Ok(lines)
     }
 
-    /// What was to count from a later day does when that begins, and all of the day before is posted.
+    /// Activates future-dated transfers when their value date starts, after everything for the previous day
+    /// has been posted.
     pub(crate) fn activate_future_dated(&mut self, start: Day) {
         while let Some((deposit_index, transfer)) = self.deposits.details.next_future_valued(start) {
             self.remove_from_accruals(deposit_index);
@@ -237,14 +243,15 @@ impl Book {
         }
     }
 
-    /// What an amount earned on the days on which it stands there more or less, up to those whose interest is not posted yet.
+    /// Calculates the interest on the moved amount for the affected days, up to the first day whose interest
+    /// is not yet posted.
     fn interest_on_moved_amount(
         &self,
         terms: &DepositTerms,
         from: Day,
         movement_change: &ValueDateMove,
     ) -> Result<Vec<InterestPosting>, DepositStatus> {
-        // Reckoned as a deposit of its own, and with its sign at the end: a single rate bears the same on either side.
+        // Calculate it as a separate deposit and apply the sign at the end, since a single rate is symmetric.
         let (amount, (first, end)) = movement_change.balance_delta();
         let magnitude = amount.saturating_abs();
         let movement = |on, amount| Movement { on, amount, booked_on: None };

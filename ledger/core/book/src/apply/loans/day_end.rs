@@ -1,8 +1,9 @@
-//! Day-end: what falls due is collected and billed, what is late ages, and the business date moves on.
+//! Day-end processing: collects and bills amounts that fall due, ages arrears, and advances the business
+//! date.
 //!
-//! Only loans on which something changes are touched, found by the calendar; what the others earn is posted from sums
-//! over each product (`unbilled`). They are taken in chunks: between two
-//! chunks customers' events go on, and the books come out the same whatever the size of the chunks.
+//! Only loans with a change on that day are touched, and the calendar finds them. Interest on the others is
+//! posted from per-product totals (`unbilled`). Loans are processed in chunks, with customer events running
+//! in between. The result does not depend on the chunk size.
 
 use super::accrued;
 use super::look_ahead::PREFETCH_GROUP;
@@ -28,7 +29,8 @@ use fen_terms::Day;
 use std::collections::BTreeMap;
 
 impl Book {
-    /// Takes a chunk of the way to the end of day `through`; the business date is then the day after it.
+    /// Runs one chunk of day-end up to and including `through`. When it completes, the business date is the
+    /// following day.
     pub(crate) fn day_end(
         &mut self,
         through: BusinessDate,
@@ -72,7 +74,7 @@ impl Book {
             budget = budget.saturating_sub(self.settle_deposits(day, budget, &mut timestamp, prefetch));
             budget = budget.saturating_sub(self.transfer_remainders(day, budget, &mut timestamp, prefetch));
             budget = budget.saturating_sub(self.collect_receivables(day, budget, (&mut timestamp, last), prefetch));
-            // What was not paid of a claim may be a new loan.
+            // The unpaid part of a receivable may have become a new loan.
             let next_wakes = [
                 self.loans.first_wake(),
                 self.deposits.first_wake(),
@@ -92,15 +94,15 @@ impl Book {
         }
         assert!(timestamp <= last, "a chunk keeps within its stamps");
         self.loans.business_date = Some(target);
-        // A bank's first day has begun at midnight, as with a first loan.
+        // A bank's first business day starts at midnight, as it does for a first loan.
         let is_fifth = self.behaviour() >= Behaviour::FIFTH;
         let before = if is_fifth { self.loans.days.start_boundary(target, last) } else { last };
         self.begin_day(target, before);
         reply(self, LoanStatus::Created, true, loans)
     }
 
-    /// Days on which nothing happens are passed over together: what a day brings is booked on the one before it, as where each is closed by
-    /// itself.
+    /// Skips idle days up to the day before `day`. That day's postings are booked on the previous date, as if
+    /// each day were closed separately.
     fn skip_to_day_before(&mut self, day: Day, timestamp: Timestamp) {
         let is_skipped = |previous_day: &Day| self.loans.business_date.is_some_and(|today| today < *previous_day);
         if let Some(previous_day) = day.plus_days(-1).filter(is_skipped)
@@ -111,7 +113,8 @@ impl Book {
         }
     }
 
-    /// The day that has to be begun next: tomorrow, where interest runs; else the first on which a loan changes.
+    /// Returns the next day to start: tomorrow if interest is accruing, otherwise the first day on which a
+    /// loan changes.
     fn next_day_to_start(&mut self) -> Option<Day> {
         let wakes = self
             .loans
@@ -128,8 +131,8 @@ impl Book {
         wakes.into_iter().chain(tomorrow).min()
     }
 
-    /// Posts what loans earned and did not bill, up to the beginning of a day: what of it is new since the last day, in
-    /// one transfer for each product. Says how much of a chunk's room that takes.
+    /// Posts the unbilled loan interest accrued since the last posting, up to the start of a day, in one
+    /// transfer per product. Returns the chunk budget consumed.
     fn accrue(&mut self, day: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) -> usize {
         let earned = |versions: &ProductVersions| versions.accruals.as_of(day) - versions.accruals.posted;
         let changes: Vec<(ProductId, Money)> = (self.loans.products.iter())
@@ -147,7 +150,7 @@ impl Book {
         1_usize.saturating_add(changes.len() / PRODUCTS_PER_UNIT)
     }
 
-    /// Posts what changes for all loans of a product together.
+    /// Posts the aggregate change for all loans of a product.
     fn post_product_total(
         &mut self,
         product_id: ProductId,
@@ -162,7 +165,8 @@ impl Book {
         *timestamp = posted.expect("nobody but the bank moves control accounts or takes ids of its own");
     }
 
-    /// Rolls at most `room` loans to `day`: collects what was due the day before, then bills and ages.
+    /// Rolls loans forward to `day`, up to the given budget. Collects what was due the day before, then bills
+    /// and ages.
     fn roll_batch(&mut self, day: Day, budget: usize, timestamp: &mut Timestamp, prefetch: &Prefetch) -> usize {
         let slots = self.loans.wake(day, budget);
         let mut changes: BTreeMap<ProductId, Position> = BTreeMap::new();
@@ -187,7 +191,7 @@ impl Book {
         slots.len()
     }
 
-    /// Lets one loan come to a day, and says what that changes.
+    /// Rolls one loan forward to a day and returns the change in its position.
     fn roll(&mut self, slot: LoanSlot, day: Day) -> Position {
         let Self { loans, accounts, .. } = self;
         if let Some(mut run) = loans.register.run(slot) {
@@ -206,8 +210,8 @@ impl Book {
         change
     }
 
-    /// Takes what was due up to the day before from the borrower's account, as far as it goes, if the product allows it in
-    /// part.
+    /// Collects the amount due up to the previous day from the borrower's account. If funds are insufficient,
+    /// collects what is available, provided that the product allows partial collection.
     fn collect(&mut self, slot: LoanSlot, day: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) {
         let agreement = self.loans.register.agreement(slot);
         let product = self.loans.version(agreement.product_id, agreement.version);
@@ -225,7 +229,7 @@ impl Book {
         if !amount.is_positive() || (in_full && amount < due) {
             return;
         }
-        // The first stamp of the event's own names it; its transfers bear the last ones.
+        // The event's id is derived from its first timestamp. Its transfers use the last ones.
         let id = bank_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
         let mut operation = LoanOrder {
@@ -234,12 +238,12 @@ impl Book {
             effective_on: BusinessDate::new(yesterday.number()),
             act: LoanAction::Repay { account_id: AccountId::ZERO, amount: amount.to_amount(), in_advance: None },
         };
-        // The business date stands at the last day rolled; collecting for a later one first moves it there.
+        // The business date is the last day rolled, so advance it before collecting for a later day.
         self.loans.business_date = Some(yesterday.max(self.loans.today()));
         self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch);
     }
 
-    /// Writes a loan off that has been past due for as long as its product allows.
+    /// Writes off a loan that has been past due for the maximum number of days that its product allows.
     fn write_off_by_rule(&mut self, slot: LoanSlot, day: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) {
         let agreement = self.loans.register.agreement(slot);
         let Some(days_max) = self.loans.version(agreement.product_id, agreement.version).write_off_days else { return };
@@ -262,7 +266,7 @@ impl Book {
         self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch);
     }
 
-    /// What of a loan was due up to a day and is not paid.
+    /// Returns the unpaid amount of a loan that was due on or before a day.
     pub(super) fn due_through(&self, slot: LoanSlot, day: Day) -> Money {
         if let Some(mut run) = self.loans.register.run(slot) {
             run.advance_to(self.loans.today());

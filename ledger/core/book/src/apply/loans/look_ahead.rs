@@ -1,8 +1,9 @@
-//! Looking ahead, as for transfers: the memory that the next loans need is asked for before any of them is looked at.
+//! Cache prefetching, as for transfers: the memory that the next loans need is requested before any of them
+//! is processed.
 //!
-//! Loans and accounts stand in memory that no cache holds. First the index entries of a whole group are read, then the
-//! records that they name, then the accounts that these name; within a pass no read waits for another. Nothing is
-//! decided here.
+//! Loans and accounts are too large to stay in the CPU cache. The first pass reads the index entries of a
+//! whole group, the second the records that they point to, and the third the accounts of those records. Reads
+//! within a pass are independent of each other. Nothing here affects the result.
 
 use crate::accounts::Accounts;
 use crate::book::Book;
@@ -11,11 +12,11 @@ use crate::loan::register::{Borrower, LoanSlot, customer};
 use crate::quantity::{AccountSlot, TransferId};
 use crate::slots::hash_of;
 
-/// How many loans are looked at together.
+/// The number of loans prefetched together.
 pub(super) const PREFETCH_GROUP: usize = 32;
 
 impl Book {
-    /// Brings near what the next orders will read.
+    /// Prefetches the data that the next loan operations will read.
     pub(super) fn prefetch_operations(&self, operations: &[LoanOrder]) {
         let Self { loans, accounts, tail, .. } = self;
         let register = &loans.register;
@@ -45,7 +46,7 @@ impl Book {
         prefetch_accounts(accounts, sink, &slots);
     }
 
-    /// Brings near what the next loans of a day-end will read.
+    /// Prefetches the data that the next loans in a day-end will read.
     pub(super) fn prefetch_loans(&self, loans: &[LoanSlot]) {
         let mut slots = [AccountSlot::ZERO; PREFETCH_GROUP];
         for (loan, slot) in loans.iter().zip(&mut slots) {

@@ -1,4 +1,4 @@
-//! Loan commands on the book: plan, post (`posting.rs`), enter.
+//! Applies loan commands to the book in three steps: plan, post (`posting.rs`) and record.
 
 mod day_end;
 mod look_ahead;
@@ -29,10 +29,10 @@ use look_ahead::PREFETCH_GROUP;
 use posting::{LastTimestamp, PostingTags, Posting};
 
 impl Book {
-    /// Applies a loan command of the log.
+    /// Applies a loan command from the log.
     ///
     /// # Panics
-    /// Where the bytes are no loan command: the log takes none that do not decode.
+    /// Panics if the bytes are not a valid loan command. The log accepts only commands that decode.
     pub(crate) fn apply_loans(&mut self, body: &[u8], timestamp: Timestamp, prefetch: &Prefetch) -> LoanReply {
         if let Some(operations) = Orders::of(body) {
             return LoanReply::Orders(self.apply_loan_operations(operations, timestamp, prefetch));
@@ -49,7 +49,7 @@ impl Book {
         }
     }
 
-    /// Puts a product in force, as its first version or a further one; opens its control accounts.
+    /// Activates the first or a later version of a product, and creates its control accounts.
     pub(crate) fn put_product(
         &mut self,
         product: &Product,
@@ -81,7 +81,7 @@ impl Book {
         ProductStatus::Created
     }
 
-    /// Takes loan orders one after the other.
+    /// Applies loan operations in sequence.
     pub(super) fn apply_loan_operations(
         &mut self,
         mut operations: Orders<'_>,
@@ -144,8 +144,8 @@ impl Book {
         }
     }
 
-    /// A repayment of what is due is one of an amount, which is found here: where the account has less, that, if the
-    /// product takes collections in part.
+    /// Resolves a repayment of the amount due to a concrete amount. If the account has less and the product
+    /// allows partial collection, uses the available balance.
     fn resolve_due_amount(&self, operation: &mut LoanOrder) {
         let LoanAction::Repay { account_id, amount, .. } = &mut operation.act else { return };
         if *amount != DUE {
@@ -158,7 +158,7 @@ impl Book {
         let (slot, on) =
             (self.loans.register.slot_of(operation.loan_id), Day::from_number(operation.effective_on.get()));
         let (Some(slot), Some(on)) = (slot, on) else {
-            // Whatever the amount, it is refused for its loan or its day.
+            // The amount is irrelevant, because the event will be rejected for its loan or its date.
             *amount = Amount::new(1);
             return;
         };
@@ -172,7 +172,8 @@ impl Book {
         *amount = if is_partial { available } else { due }.to_amount();
     }
 
-    /// Posts an event, unless it is a payment that its payer may not make; and counts it as one.
+    /// Posts an event and counts it as spending, unless it is a payment that the payer is not allowed to
+    /// make.
     fn pay_and_post(
         &mut self,
         operation: &LoanOrder,
@@ -197,7 +198,7 @@ impl Book {
         Ok(())
     }
 
-    /// Posts what a plan changes in the product's control accounts and outside.
+    /// Posts a plan's changes to the product's control accounts and to the external account.
     fn post_loan(
         &mut self,
         operation: &LoanOrder,
@@ -219,7 +220,8 @@ impl Book {
         self.post_change(&posting, LastTimestamp::Of(timestamp), prefetch).map(|_| ())
     }
 
-    /// Burns the id of an event that the moment's balances refused, unless its first transfer was what they refused.
+    /// Burns the id of an event that was rejected because of current balances, unless the rejection of its
+    /// first transfer already did so.
     fn burn_event(&mut self, id: u128, status: LoanStatus) {
         use LoanStatus::{AccountAlreadyClosed, ExceedsCredits, ExceedsDebits};
         let id = TransferId::new(id);
@@ -230,7 +232,7 @@ impl Book {
         }
     }
 
-    /// Enters an event that is posted.
+    /// Records a posted event in the loan register.
     fn record_event(&mut self, operation: &LoanOrder, plan: LoanPlan, timestamp: Timestamp) {
         let before = Timestamp::new(timestamp.get().saturating_sub(TIMESTAMPS_PER_EVENT));
         self.begin_day(plan.today, self.loans.days.start_boundary(plan.today, before));
@@ -260,7 +262,8 @@ impl Book {
         }
     }
 
-    /// What an account has left before its limit, if it has one; all there can be, if it has none.
+    /// Returns the amount that an account can spend before it reaches its limit, or the maximum if it has
+    /// none.
     pub(crate) fn available(&self, slot: AccountSlot) -> Money {
         let account = self.accounts.get(slot);
         let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
@@ -270,14 +273,14 @@ impl Book {
         Money::from_amount(remaining).unwrap_or(Money::new(i128::from(i64::MAX)))
     }
 
-    /// How far an account can be debited.
+    /// Returns the maximum amount by which an account can be debited.
     pub(crate) fn debit_capacity(&self, slot: AccountSlot) -> u128 {
         let is_bounded = self.accounts.get(slot).flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         if is_bounded { self.available(slot).to_amount().get() } else { u128::MAX }
     }
 }
 
-/// Interest earned unbilled, in a product's control accounts.
+/// Returns the change to a product's control accounts for accrued, unbilled interest.
 pub(super) fn accrued(interest: Money) -> Position {
     let mut position = Position::default();
     if !interest.is_zero() {

@@ -1,8 +1,9 @@
-//! What of a repayment is a payment of who pays it. What is due of a loan, its borrower pays in any case; what he pays beyond that, and all
-//! that somebody pays for another one's loan, he pays by his own decision.
+//! The voluntary part of a repayment. A borrower must pay the amount due in any case. Anything beyond that,
+//! and any payment towards another customer's loan, is the payer's own decision.
 //!
-//! So it is held against his state, his limits, the holds and the rule of his account, and counts as spent. The event's first transfer says in
-//! `user_data_64` how much counted: when the event is taken back, it was never spent.
+//! That part is checked against the payer's state and limits and the account's holds and spending rule, and
+//! it counts as spending. The event's first transfer records the counted amount in `user_data_64`, so that
+//! reversing the event also reverses the spending.
 
 use crate::account::AccountFlags;
 use crate::bank_ids::Originator;
@@ -19,19 +20,19 @@ use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferI
 use crate::spending_change::SpendingChange;
 use crate::status::CreateTransferStatus;
 
-/// See the module.
+/// The voluntary part of a repayment. See the module documentation.
 #[derive(Clone, Copy)]
 pub(super) struct VoluntaryPayment {
     payer: AccountSlot,
-    /// The loan's principal.
+    /// The control account for the loan's principal.
     payee: AccountId,
     pub(super) amount: Amount,
-    /// Whether the payer owes as much less.
+    /// Whether the payment reduces the payer's own debt by the same amount.
     is_for_own_loan: bool,
 }
 
 impl Book {
-    /// What of an order is the payer's own payment, where anything is agreed with him.
+    /// Returns the voluntary part of a loan operation, if the payer is subject to any agreement.
     pub(super) fn voluntary_payment(&self, operation: &LoanOrder, plan: &LoanPlan, initiator: Originator) -> Option<VoluntaryPayment> {
         let repays =
             matches!(operation.act, LoanAction::Repay { .. } | LoanAction::Prepay { .. } | LoanAction::Recover { .. });
@@ -48,7 +49,7 @@ impl Book {
         let voluntary = if !is_for_own_loan {
             moved
         } else if matches!(operation.act, LoanAction::Recover { .. }) {
-            // All of a loan that was given up is owed.
+            // A written-off loan is due in full.
             return None;
         } else {
             (moved - self.due_through(loan, plan.today)).or_zero()
@@ -57,7 +58,7 @@ impl Book {
         voluntary.is_positive().then(|| VoluntaryPayment { payer, payee, amount: voluntary.to_amount(), is_for_own_loan })
     }
 
-    /// Why a payer may not repay so much.
+    /// Returns the reason why the payer may not make this repayment, if there is one.
     pub(super) fn repayment_rejection(
         &self,
         id: u128,
@@ -66,7 +67,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> Option<CreateTransferStatus> {
         let view = View { book: self, prefetch, overlay: None };
-        // An id that was refused for good hears that, whatever is allowed by now.
+        // A permanently rejected id returns its original rejection, even if the payment would now be allowed.
         if view.record(TransferId::new(id)).is_some() {
             return None;
         }
@@ -80,12 +81,12 @@ impl Book {
         })
     }
 
-    /// Counts it as spent.
+    /// Counts the payment as spending.
     pub(super) fn count_voluntary_payment(&mut self, voluntary: &VoluntaryPayment, timestamp: Timestamp) {
         self.count_operation_payment((voluntary.payer, voluntary.payee), voluntary.amount, timestamp);
     }
 
-    /// What a repayment that is taken back had counted was never spent.
+    /// Reverses the spending that was counted for a repayment when that repayment is reversed.
     pub(super) fn uncount_voluntary_payment(&mut self, operation: &LoanOrder, timestamp: Timestamp, prefetch: &Prefetch) {
         let LoanAction::Reverse { event_id } = operation.act else { return };
         let view = View { book: self, prefetch, overlay: None };

@@ -1,11 +1,11 @@
-//! What a loan event or a day-end posts: the transfers that bring a change of control accounts about, all or none.
+//! Postings of loan events and day-end: the transfers that atomically apply a change to the control accounts.
 //!
-//! They are one linked chain. Nearly always each of its members goes through, and then they are posted straight, by the
-//! slots of their accounts; where anything could refuse one, the chain is planned as a client's would be, and says what
-//! refuses it.
+//! The transfers form one linked chain. In nearly all cases none can be rejected, and a fast path posts them
+//! directly by account slot. Otherwise the chain is planned like a client's, which yields the reason for any
+//! rejection.
 //!
-//! **Invariant.** Both ways write the same records. Builds with debug assertions hold every straight posting against the
-//! plan of its chain.
+//! **Invariant.** Both paths write the same records. Builds with debug assertions check every fast-path
+//! posting against the plan of its chain.
 
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::bank_id;
@@ -22,19 +22,19 @@ use crate::quantity::{AccountSlot, Amount, Code, LedgerCode, Timestamp, Transfer
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
 
-/// Sums below this have room for anything that a posting adds.
+/// Totals below this value cannot overflow from any posting.
 const SAFE_TOTAL_MAX: Amount = Amount::new(1 << 120);
 
-/// What asks for a closer look than the straight way takes.
+/// The account flags that rule out the fast path.
 const LIMITING_FLAGS: AccountFlags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS
     .with(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS)
     .with(AccountFlags::CLOSED);
 
-/// What all transfers of a posting bear.
+/// The fields shared by all transfers of a posting.
 pub(super) struct PostingTags {
-    /// The id of the first one, if the client chose it.
+    /// The id of the first transfer, if the client chose it.
     pub(super) first_id: Option<u128>,
-    /// What the first one says of the payer's own payment; see `payer.rs`.
+    /// The payer's voluntary payment, recorded in the first transfer. See `payer.rs`.
     pub(super) counted_spending: u64,
     pub(super) loan_id: u128,
     pub(super) code: u16,
@@ -44,24 +44,24 @@ pub(super) struct PostingTags {
 /// A change to be posted.
 pub(super) struct Posting<'a> {
     pub(super) product_id: ProductId,
-    /// Of the product's control accounts.
+    /// The change to the product's control accounts.
     pub(super) change: &'a Position,
-    /// The outside account and what it is debited (positive) or credited.
+    /// The external account and the amount debited (positive) or credited (negative).
     pub(super) external: Option<(AccountSlot, Money)>,
     pub(super) tags: &'a PostingTags,
 }
 
-/// Which stamps the transfers bear, one after the other.
+/// The position of the transfers' consecutive timestamps.
 #[derive(Clone, Copy)]
 pub(super) enum LastTimestamp {
-    /// This one is the last.
+    /// The last transfer has this timestamp.
     Of(Timestamp),
-    /// They come right after this one.
+    /// The first transfer immediately follows this timestamp.
     After(Timestamp),
 }
 
 impl Book {
-    /// Posts a change, and says the stamp of its last transfer.
+    /// Posts a change and returns the timestamp of its last transfer.
     pub(super) fn post_change(
         &mut self,
         posting: &Posting<'_>,
@@ -95,8 +95,8 @@ impl Book {
         posted
     }
 
-    /// Whether nothing can refuse any of the transfers: only a moment's balances and a taken id do, and only of accounts
-    /// with limits or near the end of 128 bits.
+    /// Returns whether none of the transfers can be rejected. Only a used id or current balances can cause a
+    /// rejection, and balances only for accounts that have limits or are close to 128-bit overflow.
     fn can_post_directly(&self, chain: &Chain<'_>, external: Option<(AccountSlot, Money)>, prefetch: &Prefetch) -> bool {
         let external_slot = external.map(|(slot, _)| slot);
         let accepts = |slot: AccountSlot| {
@@ -113,7 +113,7 @@ impl Book {
         external.is_none_or(|(slot, money)| self.may_move(slot, money))
     }
 
-    /// Whether an account may be debited (positive) or credited so much.
+    /// Returns whether an account may be debited (positive) or credited (negative) by this amount.
     fn may_move(&self, slot: AccountSlot, money: Money) -> bool {
         let account = self.accounts.get(slot);
         let sum = |one: Amount, other: Amount| one.get().saturating_add(other.get());
@@ -169,7 +169,7 @@ fn has_headroom(account: &Account) -> bool {
     sums.iter().all(|sum| *sum < SAFE_TOTAL_MAX)
 }
 
-/// What of a plan differs between two ways of posting, if anything does.
+/// Returns the parts of a plan that are compared between the two posting paths.
 fn compared_fields(plan: &TransferPlan) -> (Transfer, AccountSlot, AccountSlot) {
     (plan.record, plan.debit, plan.credit)
 }
@@ -179,12 +179,12 @@ struct Chain<'a> {
     legs: &'a [Leg],
     tags: &'a PostingTags,
     ledger: LedgerCode,
-    /// The stamp of the first.
+    /// The timestamp of the first transfer.
     first: u64,
 }
 
 impl Chain<'_> {
-    /// One of the transfers, without a stamp.
+    /// Builds one of the transfers, without a timestamp.
     fn transfer(&self, book: &Book, index: usize) -> Transfer {
         let Self { legs, tags, ledger, .. } = *self;
         let leg = &legs[index];
@@ -213,7 +213,7 @@ impl Chain<'_> {
         (0..self.legs.len()).map(|index| self.transfer(book, index)).collect()
     }
 
-    /// What posting one of the transfers writes.
+    /// Builds the plan for posting one of the transfers.
     fn plan(&self, book: &Book, index: usize) -> TransferPlan {
         let leg = &self.legs[index];
         TransferPlan {
@@ -227,8 +227,8 @@ impl Chain<'_> {
     }
 }
 
-/// What a transfer's refusal means for the loan event it belongs to: only a moment's balances and a taken id refuse
-/// what a plan has checked, since nobody but the bank moves control accounts or gives ids of the bank's own.
+/// Maps a transfer's rejection to the status of its loan event. After planning, only current balances or a
+/// used id can cause a rejection, because only the bank posts to control accounts or uses its reserved ids.
 const REJECTIONS: [(CreateTransferStatus, LoanStatus); 23] = {
     use CreateTransferStatus as Transfer;
     use LoanStatus as Event;

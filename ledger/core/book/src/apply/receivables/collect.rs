@@ -1,5 +1,5 @@
-//! When a claim's due day is closed: the debtor pays everyone who holds a part, as far as its account goes and each in proportion;
-//! who answers for a part pays what the debtor does not.
+//! Collection of receivables when their due date is closed. The debtor pays all holders pro rata, as far as
+//! its balance allows. The guarantor of a part pays what the debtor does not.
 
 use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, bank_id};
@@ -25,10 +25,10 @@ use crate::transfer::Transfer;
 use fen_terms::Day;
 use sha2::{Digest, Sha256};
 
-/// How many stamps a unit of a day-end's room has for this.
+/// The number of timestamps that count as one unit of the day-end budget.
 const TIMESTAMPS_PER_BUDGET_UNIT: u64 = 64;
 
-/// What is to be paid for a part.
+/// A payment for one part of a claim.
 struct PartPayment {
     claim: u32,
     kind: Hand,
@@ -36,11 +36,11 @@ struct PartPayment {
     payer: AccountId,
     guarantor: u32,
     amount: u128,
-    /// What is paid for it: penalty interest comes on top.
+    /// The total paid, including penalty interest.
     price: u128,
 }
 
-/// A claim's penalty interest on the day of payment.
+/// The penalty interest terms of a claim on the payment date.
 #[derive(Clone, Copy)]
 struct LatePenalty {
     terms: LateTerms,
@@ -52,13 +52,14 @@ impl LatePenalty {
         self.terms.penalty(amount, self.days)
     }
 
-    /// The most of an amount that some money pays, with its penalty interest.
+    /// Returns the largest part of `amount` that `money` covers, including penalty interest.
     fn affordable(self, money: u128, amount: u128) -> u128 {
         let total_cost = |amount: u128| amount.saturating_add(self.penalty(amount));
         if total_cost(amount) <= money {
             return amount;
         }
-        // Where not all can be paid, both are far below 2^64; then up or down by what was rounded.
+        // If the funds do not cover everything, both values are far below 2^64. Estimate, then adjust for
+        // rounding.
         let denominator = LateTerms::RATE_DENOMINATOR.saturating_add(self.terms.rate_for(self.days));
         let mut payable_max = money.saturating_mul(LateTerms::RATE_DENOMINATOR).checked_div(denominator).unwrap_or(0).min(amount);
         while total_cost(payable_max) > money {
@@ -71,8 +72,8 @@ impl LatePenalty {
     }
 }
 
-/// The id of a payment to or from another shard, which no client would choose: the time in milliseconds, as in a UUID of version 7,
-/// and below it a hash of the claim, the holder and the stamp.
+/// Returns an id for a cross-shard payment that no client would choose. The high bits are the time in
+/// milliseconds, as in a version 7 UUID. The low bits are a hash of the claim, the holder and the timestamp.
 fn cross_shard_payment_id(claim: u128, holder: AccountId, timestamp: Timestamp) -> u128 {
     let mut hasher = Sha256::new();
     hasher.update(b"fen receivable");
@@ -86,7 +87,8 @@ fn cross_shard_payment_id(claim: u128, holder: AccountId, timestamp: Timestamp) 
 }
 
 impl Book {
-    /// Pays claims whose due day is over, as long as a day-end's room and stamps last; says how much of the room that took.
+    /// Pays claims whose due date has passed, until the day-end budget or the timestamps run out. Returns the
+    /// budget consumed.
     pub(crate) fn collect_receivables(
         &mut self,
         starting_day: Day,
@@ -100,8 +102,8 @@ impl Book {
             let Some(claim_index) = self.receivables.next_due(starting_day) else { break };
             self.day_end_item = Some(DayEndItem::Receivable(claim_index));
             let parts = self.receivables.claim(claim_index).parts;
-            // Two payments a part at most, and those of the bank once more behind a loan; what all loans of a product earned is
-            // posted behind them.
+            // Each part needs at most two payments, plus one for the bank's parts after conversion to a loan.
+            // The per-product loan accruals are posted afterwards.
             let needed = u64::from(parts).saturating_mul(3).saturating_add(TIMESTAMPS_PER_EVENT);
             let reserve =
                 u64::try_from(crate::loan::product::PRODUCTS_MAX.saturating_add(ROLES)).unwrap_or(u64::MAX);
@@ -120,11 +122,11 @@ impl Book {
         used
     }
 
-    /// Pays one claim; says whether something is left to do.
+    /// Pays one claim. Returns whether an amount is still outstanding.
     fn collect_receivable(&mut self, claim_index: u32, on: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
         let claim = *self.receivables.claim(claim_index);
         if self.accounts.slot_of(claim.debtor).is_none() {
-            // Another shard has it now.
+            // The debtor has moved to another shard.
             return false;
         }
         let parts: Vec<(AccountId, u32, u128)> = (self.receivables.parts_of(claim_index))
@@ -135,7 +137,7 @@ impl Book {
         let late =
             LatePenalty { terms: claim.late(), days: u32::try_from(day(claim.due_on).days_until(on)).unwrap_or(0) };
         let payable = late.affordable(self.claim_payment_capacity(&claim), total);
-        // Each share is what the sum up to it comes to, less what the shares before it got: nothing is lost to rounding.
+        // Each share is the difference between two cumulative amounts, so nothing is lost to rounding.
         let cumulative_share = |sum: u128| payable.saturating_mul(sum).checked_div(total).unwrap_or(0);
         let mut before = 0_u128;
         for (holder, guarantor, amount) in parts {
@@ -167,8 +169,8 @@ impl Book {
         self.receivables.claim(claim_index).outstanding > 0
     }
 
-    /// What the bank holds and is not paid, the debtor owes from now on as a loan that is due the next day: so it bears interest,
-    /// ages, is classed, provided for and collected as every other one.
+    /// Converts the unpaid parts held by the bank into a loan to the debtor, due the next day. It then
+    /// accrues interest, ages, and is classified, provisioned and collected like any other loan.
     fn convert_unpaid_to_loan(&mut self, claim_index: u32, on: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) {
         let claim = *self.receivables.claim(claim_index);
         let Some(product) = self.loans.product(claim.product) else { return };
@@ -183,7 +185,7 @@ impl Book {
         }
         let id = bank_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
-        // People find the loan by the receivable's id, unless there is another one.
+        // Use the receivable's id so that users can find the loan, unless a loan with that id exists.
         let is_id_unused = self.loans.loan(claim.id, &self.accounts).is_none();
         let mut operation = LoanOrder {
             id,
@@ -198,7 +200,7 @@ impl Book {
             })),
         };
         if self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch).status != LoanStatus::Created {
-            // The claim is overdue as it is, and the next day-end asks again.
+            // The claim remains overdue, and the next day-end retries.
             return;
         }
         for Part { holder, guarantor, amount, .. } in bank_parts {
@@ -208,14 +210,16 @@ impl Book {
         }
     }
 
-    /// Whether an account is the bank's: one of its own, or here one that may go below zero without a limit.
+    /// Returns whether an account belongs to the bank: one of its own, or a local account that may go
+    /// negative without limit.
     pub(super) fn is_bank_account(&self, account: AccountId) -> bool {
         let Some(slot) = self.accounts.slot_of(account) else { return false };
         home(account) == Home::Everywhere
             || !self.accounts.get(slot).flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
     }
 
-    /// How much a debtor can pay of a claim. What was held when he confirmed it stays where it is, as long as it is held.
+    /// Returns how much a debtor can pay towards a claim. Funds that were on hold when the claim was
+    /// confirmed are excluded while the hold lasts.
     fn claim_payment_capacity(&self, claim: &Claim) -> u128 {
         let payable_max = self.payment_capacity(claim.debtor);
         let slot = self.accounts.slot_of(claim.debtor).filter(|_| claim.held() > 0);
@@ -225,12 +229,14 @@ impl Book {
         payable_max.min(u128::try_from(free).unwrap_or(0))
     }
 
-    /// How far an account can be debited; one on another shard is asked for everything.
+    /// Returns the maximum amount by which an account can be debited. For an account on another shard, the
+    /// full amount is requested.
     fn payment_capacity(&self, account: AccountId) -> u128 {
         self.accounts.slot_of(account).map_or(u128::MAX, |slot| self.debit_capacity(slot))
     }
 
-    /// Pays for a part, or sets it aside until the gateway has paid over shards. False where the payment is refused.
+    /// Pays for a part, or reserves it until the gateway has made the cross-shard payment. Returns `false` if
+    /// the payment is rejected.
     fn pay_part(&mut self, due: &PartPayment, on: Day, timestamp: &mut Timestamp, prefetch: &Prefetch) -> bool {
         if due.amount == 0 {
             return false;

@@ -1,10 +1,13 @@
-//! What keeps somebody from promising money by a claim, or from paying with one.
+//! Checks that can block a customer from committing to pay a claim, or from paying with one.
 //!
-//! Who confirms a claim promises to pay it, and so does who passes a part on with recourse. What is due of a claim is taken whatever is
-//! agreed with the debtor by then; therefore the promise is held against all that a payment is, at the moment at which it is given, and
-//! counts as one. Parts of claims are what one pays with: who pays nothing hands none over. What takes a sale back is the bank's act.
+//! Confirming a claim is a commitment to pay it, and so is transferring a part with recourse. The amount due
+//! on a claim is collected regardless of the debtor's restrictions at that time. The commitment is therefore
+//! subject to all payment checks when it is made, and counts as a payment. Parts of claims are a means of
+//! payment, so a customer who may not pay may not transfer them. Reversing a sale is an operation of the
+//! bank.
 //!
-//! **Limit.** What is agreed with somebody, his own shard knows: who holds a part of a claim on another shard is not judged there.
+//! **Limitation.** Only a customer's own shard knows their restrictions, so the holder of a part of a claim
+//! on another shard is not checked there.
 
 use crate::account::AccountFlags;
 use crate::agreement::status::AgreementStatus;
@@ -20,12 +23,13 @@ use crate::receivables::tables::Assignment;
 use crate::status::CreateTransferStatus;
 
 impl Book {
-    /// What is held of the money on an account.
+    /// Returns the amount on hold on an account.
     pub(super) fn held_on(&self, slot: AccountSlot) -> u128 {
         self.purposes.get(slot).map_or(0, AccountRestrictions::total_held)
     }
 
-    /// Whether anything is agreed with who has an account; under the first rules, promises were free.
+    /// Returns whether the account's holder has any restrictions to check. Earlier behaviour versions did not
+    /// check commitments.
     fn is_restricted(&self, slot: AccountSlot) -> bool {
         let account = self.accounts.get(slot);
         let has_agreements = account.flags.contains(AccountFlags::AGREED)
@@ -33,7 +37,7 @@ impl Book {
         has_agreements && self.behaviour() >= Behaviour::FIFTH
     }
 
-    /// Why somebody may not promise so much: he could not pay it now.
+    /// Returns the reason why the customer may not commit to this amount: they could not pay it now.
     pub(super) fn check_commitment(
         &self,
         (slot, payee): (AccountSlot, AccountId),
@@ -53,14 +57,14 @@ impl Book {
         })
     }
 
-    /// Counts a promise as a payment: what is due of it later does not count.
+    /// Counts a commitment as a payment. The amount that later falls due is not counted again.
     pub(super) fn count_commitment(&mut self, commitment: (AccountSlot, AccountId), amount: Amount, timestamp: Timestamp) {
         if self.is_restricted(commitment.0) {
             self.count_operation_payment(commitment, amount, timestamp);
         }
     }
 
-    /// Why somebody may not hand a part of a claim over.
+    /// Returns the reason why the holder may not transfer a part of a claim.
     pub(super) fn check_handover(
         &self,
         request: &Passing,
@@ -73,7 +77,8 @@ impl Book {
         if !self.purposes.customers.may_pay(request.from) {
             return Some(CreateTransferStatus::CustomerMayNotPay);
         }
-        // An amount that is held is money. What somebody answers for is taken when it is due, whatever he has by then.
+        // A hold on an amount applies only to money. A recourse liability, however, is collected when due,
+        // regardless of the balance at that time.
         let held = self.held_on(slot);
         if held == u128::MAX || (held > 0 && request.with_recourse) {
             return Some(CreateTransferStatus::ExceedsHolds);
@@ -82,7 +87,7 @@ impl Book {
         is_commitment.then(|| self.check_commitment((slot, request.to), request.amount, context)).flatten()
     }
 
-    /// Counts what somebody answers for who has passed a part on.
+    /// Counts the recourse liability of a holder who has transferred a part.
     pub(super) fn count_recourse(&mut self, request: &Passing, timestamp: Timestamp) {
         let slot = self.accounts.slot_of(request.from).filter(|_| request.with_recourse);
         if let Some(slot) = slot {
@@ -90,7 +95,8 @@ impl Book {
         }
     }
 
-    /// Sells a part, unless its holder may not hand it over; what takes a sale back is nobody's payment.
+    /// Sells a part unless its holder may not transfer it. Reversing a sale does not count as a payment by
+    /// anyone.
     pub(super) fn sell_if_allowed(
         &mut self,
         claim_index: u32,

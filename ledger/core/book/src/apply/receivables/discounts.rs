@@ -1,4 +1,4 @@
-//! Day-end: what the bank earned on parts of claims that it bought is income.
+//! Day-end recognition of discount income on the parts of claims that the bank has purchased.
 
 use crate::account::Account;
 use crate::bank_ids::bank_id;
@@ -13,8 +13,8 @@ use crate::transfer::Transfer;
 use fen_terms::Day;
 
 impl Book {
-    /// Posts what bought parts earned up to the beginning of a day, in one transfer for each of the bank's accounts that hold
-    /// any. Says how much of a chunk's room that takes.
+    /// Posts the discount earned on purchased parts up to the start of a day, in one transfer per bank
+    /// account that holds any. Returns the chunk budget consumed.
     pub(crate) fn accrue_discounts(
         &mut self,
         starting_day: Day,
@@ -26,7 +26,8 @@ impl Book {
         let due: Vec<(AccountId, i128)> =
             earned.map(|(holder, earned)| (*holder, earned.to_post(day))).collect();
         for (holder, amount) in &due {
-            // Two stamps at most; what has no room is posted with the next day's.
+            // A posting needs at most two timestamps. If they are not available, it is included in the next
+            // day's.
             if last.get().saturating_sub(timestamp.get()) < 2 {
                 break;
             }
@@ -37,7 +38,8 @@ impl Book {
         due.len() / PRODUCTS_PER_UNIT
     }
 
-    /// False where the account is another shard's by now, or takes nothing: it is tried again at each day-end.
+    /// Posts one account's discount income. Returns `false` if the account has moved to another shard or
+    /// rejects the transfer, in which case each day-end retries.
     fn post_discount(
         &mut self,
         holder: AccountId,

@@ -1,4 +1,4 @@
-//! Orders about receivables on the book: plan, then write.
+//! Applies receivable operations to the book: first plan, then write.
 
 mod collect;
 mod discounts;
@@ -21,7 +21,7 @@ use crate::reversal::takes_back;
 use crate::status::CreateTransferStatus;
 use fen_terms::Day;
 
-/// What a debtor confirms.
+/// The terms of a claim that a debtor confirms.
 struct Confirmation {
     supplier: AccountId,
     amount: Amount,
@@ -31,7 +31,7 @@ struct Confirmation {
 }
 
 impl Book {
-    /// Carries out an order. `debtor` may be left out where the claim is known.
+    /// Executes a receivable operation. `debtor` may be omitted for an existing claim.
     pub(crate) fn apply_receivable_operation(
         &mut self,
         debtor: AccountId,
@@ -78,8 +78,9 @@ impl Book {
         AgreementStatus::Receivable(status)
     }
 
-    /// Why somebody may not owe or hold what a new order gives him: he is no customer any more, or would promise money while he may
-    /// pay none. What is due of a claim is taken whatever his record says then.
+    /// Returns the reason why a party may not owe or hold what a new operation assigns: the customer is
+    /// closed, or would promise a payment while barred from paying. Amounts due on a claim are collected
+    /// regardless of the customer's state at that time.
     fn claim_party_rejection(&self, debtor: AccountId, operation: &ReceivableOrder) -> Option<CreateTransferStatus> {
         let (parties, is_retry) = match &operation.act {
             ReceivableAction::Confirm { supplier, .. } => {
@@ -94,7 +95,7 @@ impl Book {
         if is_retry || customers.is_empty() {
             return None;
         }
-        // What these books know of another shard's customer may be of before a split.
+        // This shard's record of another shard's customer may be stale, from before a split.
         if parties.into_iter().any(|account| self.accounts.serves(account) && customers.is_closed(account)) {
             return Some(CreateTransferStatus::CustomerIsClosed);
         }
@@ -102,12 +103,13 @@ impl Book {
         promises.then_some(CreateTransferStatus::CustomerMayNotPay)
     }
 
-    /// The bank's day.
+    /// Returns the business date at a timestamp.
     fn claim_day(&self, timestamp: Timestamp) -> Day {
         day(self.loans.days.day_of(timestamp).get())
     }
 
-    /// Whether an account can hold a part: it is in these books in the claim's currency, or was found elsewhere.
+    /// Checks that an account can hold a part: it exists on this shard in the claim's currency, or was found
+    /// on another.
     fn can_hold(&self, account: AccountId, ledger: LedgerCode, is_on_other_shard: bool) -> Result<(), Status> {
         match self.accounts.slot_of(account) {
             Some(slot) if self.accounts.get(slot).ledger == ledger => Ok(()),
@@ -217,7 +219,7 @@ impl Book {
         Ok((slot, ledger))
     }
 
-    /// The claim of which a part may change hands; a sale has a price.
+    /// Validates the assignment of part of a claim and returns the claim's index. A sale also has a price.
     fn plan_assignment(
         &self,
         (debtor, id): (AccountId, u128),
@@ -264,13 +266,13 @@ impl Book {
         match self.receivables.held_by(claim_index, request.from) {
             0 => Err(Status::AccountHoldsNothing),
             held if held < request.amount.get() => Err(Status::ExceedsHolding),
-            // One part can become as many as the holder has backers.
+            // One part can split into as many parts as the holder has guarantors.
             _ if claim.parts.saturating_mul(2) > PARTS_MAX => Err(Status::TooManyParts),
             _ => Ok(claim_index),
         }
     }
 
-    /// The answer to an order whose id is known.
+    /// Returns the status for an operation whose id already exists.
     fn existing_assignment_status(&self, existing: &Assignment, id: u128, request: &Passing, price: Option<Amount>) -> Status {
         let kind = if price.is_some() { Hand::Sold } else { Hand::Passed };
         if existing.has(FAILED) {
@@ -290,7 +292,7 @@ impl Book {
         }
     }
 
-    /// A part changes hands, or is set aside until its payment has arrived.
+    /// Assigns a part to its new holder, or reserves it until its payment has arrived.
     fn assign_part(&mut self, claim_index: u32, request: &Passing, kind: Hand, (price, state): (Amount, u16), timestamp: Timestamp) {
         let recourse = if request.with_recourse { WITH_RECOURSE } else { 0 };
         let assignment = self.receivables.record_assignment(Assignment {
@@ -312,7 +314,7 @@ impl Book {
         }
     }
 
-    /// What the bank earns on bought parts, after a part has changed hands.
+    /// Updates the bank's discount accruals on purchased parts after an assignment.
     pub(super) fn update_discounts(&mut self, assignment: u32) {
         if self.behaviour() < Behaviour::FIFTH {
             return;
@@ -325,7 +327,7 @@ impl Book {
         self.receivables.update_discounts(assignment, is_bank);
     }
 
-    /// Sets aside what a handover is about, of all backers or of one.
+    /// Reserves the parts covered by an assignment, for all guarantors or for one.
     pub(super) fn reserve_parts(&mut self, assignment: u32, guarantor: Option<u32>) {
         let Assignment { claim, from, amount, .. } = *self.receivables.assignment(assignment);
         let taken = self.receivables.take(claim, PartFilter { holder: from, guarantor, reserved_for: 0 }, amount);
@@ -334,7 +336,7 @@ impl Book {
         }
     }
 
-    /// What was set aside goes to its new holder, or back.
+    /// Transfers the reserved parts to their new holder, or returns them if the payment failed.
     pub(super) fn complete_assignment(&mut self, assignment: u32, is_paid: bool) {
         let Assignment { claim, from, to, amount, .. } = *self.receivables.assignment(assignment);
         let existing = *self.receivables.assignment(assignment);
@@ -374,13 +376,13 @@ impl Book {
         }
         let payment = self.sale_payment(&Assignment::for_sale(claim_index, request, price));
         if let Some(sale) = takes_back(&payment) {
-            // By itself, a sale's payment does not go back.
+            // A sale's payment cannot be reversed on its own.
             self.payment_steps.insert(payment.id, PaymentStep::TakesBack(sale));
         }
         let paid = run::<TransferBatch>(self, &[payment], timestamp, prefetch);
         self.payment_steps.remove(&payment.id);
         match paid.first().map(|outcome| outcome.status) {
-            // Books that are made again from their feed have the payment before the order.
+            // A ledger that is rebuilt from its feed sees the payment before the operation.
             Some(CreateTransferStatus::Created | CreateTransferStatus::Exists) => {
                 self.assign_part(claim_index, request, Hand::Sold, (price, 0), timestamp);
                 created
@@ -398,7 +400,8 @@ impl Book {
             && self.behaviour() >= Behaviour::FIFTH
             && self.receivables.held_by(existing.claim, existing.from) >= amount
         {
-            // Two gateways paid at once, and the one that heard a refusal was here first. What was paid for is the buyer's.
+            // Two gateways paid concurrently, and the one that received a rejection reported first. The part
+            // was paid for, so it belongs to the buyer.
             self.receivables.mark_delivered_late(assignment_index);
             self.reserve_parts(assignment_index, None);
             self.complete_assignment(assignment_index, true);

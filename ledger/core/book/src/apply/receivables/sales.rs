@@ -1,7 +1,8 @@
-//! What is paid for parts of claims.
+//! Payments for the sale of parts of claims.
 //!
-//! **Invariant.** What pays for a sale that takes another one back names the payment that it takes back, as every reversal does. So it is
-//! the bank's act: no limit, rule, hold or state keeps it back, and what the buyer had paid was never spent.
+//! **Invariant.** Like every reversal, the payment of a sale that reverses another sale references the
+//! payment that it reverses. It is therefore an operation of the bank: no limit, rule, hold or state blocks
+//! it, and the buyer's original payment no longer counts as spending.
 
 use crate::agreement::command::{AgreementAction, AgreementCommand};
 use crate::behaviour::Behaviour;
@@ -15,7 +16,7 @@ use crate::reversal::takes_back;
 use crate::transfer::Transfer;
 
 impl Book {
-    /// What pays for a part that is sold.
+    /// Builds the payment for a sold part.
     pub(crate) fn sale_payment(&self, sale: &Assignment) -> Transfer {
         let claim = self.receivables.claim(sale.claim);
         let tracks_reversals = self.behaviour() >= Behaviour::FIFTH;
@@ -35,7 +36,8 @@ impl Book {
         }
     }
 
-    /// The payments of a command's sales that take others back: storage has to look for what those paid.
+    /// Returns the payments of a command's sales that reverse earlier sales. Storage must prefetch the
+    /// original payments.
     pub fn sales_taken_back(&self, command: &Command<'_>) -> Vec<Transfer> {
         let Command::Agreements(body) = command else { return Vec::new() };
         if !self.receivables.has_claims() {

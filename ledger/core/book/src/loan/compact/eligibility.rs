@@ -1,7 +1,8 @@
-//! Which loans can have a compact state: those whose product and contract hold nothing that it does not know.
+//! Decides which loans are eligible for a compact state: those whose product and contract use only features
+//! that it supports.
 //!
-//! Every field of a product, a contract and its terms is named here, one by one: a change that adds a field must say here
-//! whether a loan that uses it is still ordinary, or it does not compile.
+//! Every field of a product, a contract and its terms is destructured here. A change that adds a field does
+//! not compile until it decides whether a loan that uses the field is still eligible.
 
 use super::super::allocation::{Age, Allocation, Direction, InAdvance};
 use super::super::classes::Classes;
@@ -12,26 +13,28 @@ use super::super::position::Classification;
 use super::super::product::Product;
 use fen_terms::{DayCount, Instalment, Plain, RateBasis, Rounding, Terms, TickRate};
 
-/// Figures of the interest for lateness stay below this, so that no product passes 128 bits.
+/// Upper bound on the numerator and denominator of the penalty rate, so that no multiplication overflows 128
+/// bits.
 const RATE_FACTOR_MAX: u128 = 1 << 60;
 
-/// The largest principal, in minor units: times the days of three centuries it still fits 64 bits.
+/// The maximum principal, in minor units. Multiplied by the days of three centuries, it still fits in 64
+/// bits.
 pub(super) const PRINCIPAL_MAX: i128 = 1 << 46;
 
-/// How overdue principal bears interest: this much for each unit and day.
+/// The penalty interest rate per unit of overdue principal and day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct PenaltyRate {
     pub(super) numerator: u128,
     pub(super) denominator: u128,
 }
 
-/// What all loans of one contract share in the compact state.
+/// The parameters that all compact loans of one contract share.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct CompactTerms {
     pub(super) plain: Plain,
     pub(super) penalty_rate: Option<PenaltyRate>,
     pub(super) rounding: Rounding,
-    /// The components in the order in which they are paid, by age.
+    /// The allocation order of the components, for each age.
     components: [[Component; 4]; 3],
     pub(super) in_advance: InAdvance,
     pub(super) auto_debit: bool,
@@ -40,9 +43,9 @@ pub(crate) struct CompactTerms {
 }
 
 impl CompactTerms {
-    /// How loans of a contract run, or `None` where any of it asks for the fold.
+    /// Returns the compact parameters of a contract, or `None` if any feature requires the fold.
     pub(crate) fn of(contract: &Contract, product: &Product) -> Option<Self> {
-        // Those not looked at bear on whether a loan is made, or only on events that are folded anyway.
+        // The ignored fields affect only whether a loan is granted, or events that are folded anyway.
         let Product {
             id: _,
             ledger: _,
@@ -80,7 +83,7 @@ impl CompactTerms {
             prepayment: _,
             interest_on,
             settlement_day: _,
-            // Terms with a down payment are not plain.
+            // Terms with a down payment already fail the plain schedule check.
             down_payment_from: _,
             penalty_multiple: _,
             fees,
@@ -109,13 +112,13 @@ impl CompactTerms {
         })
     }
 
-    /// Whether the plain way can tell the instalments of a loan.
+    /// Returns whether the plain schedule can calculate a loan's instalments.
     pub(crate) fn supports(&self, principal: Money, disbursed_on: fen_terms::Day) -> bool {
         let is_bounded = principal.is_positive() && principal.get() <= PRINCIPAL_MAX;
         is_bounded && (self.plain.is_sure(disbursed_on) || self.rows(principal, disbursed_on).is_some())
     }
 
-    /// The instalments of a loan; `None` where the plain way cannot tell them.
+    /// Returns a loan's instalments, or `None` if the plain schedule cannot calculate them.
     pub(crate) fn rows(&self, principal: Money, disbursed_on: fen_terms::Day) -> Option<Vec<Instalment>> {
         if !principal.is_positive() || principal.get() > PRINCIPAL_MAX {
             return None;
@@ -125,7 +128,7 @@ impl CompactTerms {
         (written == rows.len() && u16::try_from(written).is_ok()).then_some(rows)
     }
 
-    /// How a loan stands so many days past due.
+    /// Returns the risk classification of a loan that is `days` days past due.
     pub(super) fn risk_status(&self, days: u32) -> Classification {
         Classification {
             days_past_due: days,
@@ -135,13 +138,13 @@ impl CompactTerms {
         }
     }
 
-    /// What bears the interest of an instalment, and how much for each tick.
+    /// Returns the rate per tick of an instalment and the amount on which its interest accrues.
     pub(super) fn accrual_basis(&self, row: &Instalment) -> (TickRate, Money) {
         let (rate, sum) = self.plain.running(row);
         (rate, super::super::lifecycle::from_terms(sum))
     }
 
-    /// The components in the order in which a row of an age is paid.
+    /// Returns the allocation order of the components for a row of the given age.
     pub(super) fn components(&self, age: Age) -> [Component; 4] {
         match age {
             Age::PastDue => self.components[0],
@@ -150,13 +153,14 @@ impl CompactTerms {
         }
     }
 
-    /// Whether anything is charged for lateness.
+    /// Returns whether penalty interest is charged.
     pub(super) fn has_penalty_interest(&self) -> bool {
         self.penalty_rate.is_some()
     }
 }
 
-/// The orders of the components; `None` unless older debts come first, instalment by instalment.
+/// Returns the allocation order of the components for each age, or `None` unless the oldest debt is paid
+/// first, instalment by instalment.
 fn components(allocation: &Allocation) -> Option<[[Component; 4]; 3]> {
     if allocation.direction != Direction::Horizontal || !allocation.ages().eq(Age::ALL) {
         return None;
@@ -165,7 +169,7 @@ fn components(allocation: &Allocation) -> Option<[[Component; 4]; 3]> {
     Some([order_for(Age::PastDue)?, order_for(Age::Due)?, order_for(Age::InAdvance)?])
 }
 
-/// What overdue principal bears for each day, or `Some(None)` where it bears nothing.
+/// Returns the daily penalty rate on overdue principal, or `Some(None)` if there is no penalty interest.
 #[allow(clippy::option_option, reason = "the outer one is 'not ordinary', the inner one 'nothing'")]
 fn daily_penalty_rate(contract: &Contract) -> Option<Option<PenaltyRate>> {
     let Terms {
@@ -191,7 +195,7 @@ fn daily_penalty_rate(contract: &Contract) -> Option<Option<PenaltyRate>> {
     }
     let year_days: u128 = match (rate.basis, day_count) {
         (RateBasis::Daily, _) => 1,
-        // A day's share changes with the year: the fold counts that.
+        // The daily rate depends on the year, which only the fold handles.
         (RateBasis::Annual, DayCount::ActualActual) => return None,
         (RateBasis::Annual, DayCount::Actual365 | DayCount::Thirty365) => 365,
         (

@@ -1,8 +1,8 @@
-//! Back to the compact state: the figures of a life that has come to nothing out of the ordinary.
+//! Converts a folded loan back to the compact state, if its result is that of a standard loan.
 //!
-//! A loan whose life took a turn (a repayment of last week, a reversal) is folded; if what comes of it could as well
-//! have come in the ordinary way, its record tells it again. Every field of a life and of its rows is named here, so
-//! that what is added later cannot be forgotten.
+//! A loan with an irregular event (a backdated repayment, a reversal) is folded. If standard repayments could
+//! have produced the same result, the compact record represents the loan again. Every field of the folded
+//! state and its rows is destructured here, so that a new field cannot be overlooked.
 
 use super::eligibility::{PenaltyRate, CompactTerms, PRINCIPAL_MAX};
 use super::{CompactState, interest_of, principal_days, principal_of};
@@ -17,7 +17,7 @@ use num_rational::BigRational;
 use num_traits::{ToPrimitive, Zero};
 
 impl CompactState {
-    /// The compact state of a life as of a day, or `None` where there is more to it.
+    /// Returns the compact state of a folded loan as of a day, or `None` if it cannot be represented.
     pub(crate) fn from_lifecycle(lifecycle: &LoanLifecycle<'_>, compact_terms: &CompactTerms, as_of: Day) -> Option<Self> {
         let LoanLifecycle {
             contract,
@@ -102,7 +102,7 @@ fn compact_from_rows(
     })
 }
 
-/// Whether a row is the plan's, and nothing happened to it but payments and lateness.
+/// Returns whether a row matches the schedule and was affected only by payments and penalty interest.
 fn is_as_planned(row: &Row, plan: &Instalment) -> bool {
     let Row {
         key: _,
@@ -144,10 +144,10 @@ fn is_as_planned(row: &Row, plan: &Instalment) -> bool {
         && interest_settled.is_zero()
 }
 
-/// The principal-days that a row's interest for lateness comes from; `None` where they are no whole number.
+/// Returns the principal-days behind a row's penalty interest, or `None` if they are not an integer.
 fn overdue_principal_days(contract: &Contract, row: &Row, compact_terms: &CompactTerms) -> Option<u128> {
     if row.late_exact.is_zero() {
-        // Nearly every row, without a fraction: nothing is nothing, however it is rounded.
+        // Fast path for nearly every row, without rational arithmetic: zero stays zero under any rounding.
         return (compact_terms.penalty_rate.is_none() || row.late_interest.is_zero()).then_some(0);
     }
     let PenaltyRate { numerator, denominator } = compact_terms.penalty_rate?;

@@ -1,17 +1,17 @@
-//! The compact state of an ordinary loan: one draw, repaid in the order in which things fall due, in time or late, in full or
-//! in part. Nine figures say all of it.
+//! The compact state of a standard loan: a single draw, repaid in due date order, on time or late, in full or
+//! in part. Nine values describe it completely.
 //!
-//! [`Life::fold`](super::life::Life::fold) is the definition; this is the same answer for the loans that need no more
-//! than this, from a record instead of from all events. The instalments follow from the contract, the principal and the
-//! day ([`fen_terms::Plain`]). Payments go to the oldest debt first, so at every moment there is one instalment that
-//! the money has come to: all before it are settled, of all behind it nothing is paid. What of it is paid, and the
-//! principal-days that it has been late, are figures of the record; those behind it are late with their whole
-//! principal from their due day on.
+//! [`LoanLifecycle::fold`](super::lifecycle::LoanLifecycle::fold) defines the semantics. This module computes
+//! the same result for eligible loans from one record instead of from all events. The instalments are derived
+//! from the contract, the principal and the disbursement date ([`fen_terms::Plain`]). Payments are allocated
+//! to the oldest debt first, so there is always one current instalment: all earlier ones are settled and all
+//! later ones are entirely unpaid. The record stores how much of the current instalment is paid and its
+//! overdue principal-days. Later instalments are overdue with their full principal from their due dates.
 //!
-//! **Invariants.** Position, exposure and next change are those of the fold, after every event and on every day.
-//! Interest for lateness is kept as whole principal-days and rounded once, from all of them. Principal is at most
-//! 2^46 minor units. **Deliberately absent.** Everything else that can happen to a loan: it is folded.
-//! Tested against the fold, event by event, in `tests/compact.rs`.
+//! **Invariants.** Position, exposure and next change equal those of the fold, after every event and on every
+//! day. Penalty interest is stored as an integer number of principal-days and rounded once, from their total.
+//! The principal is at most 2^46 minor units. **Not supported, by design.** Any other loan event: such loans
+//! are folded. Tested against the fold, event by event, in `tests/compact.rs`.
 
 mod summary;
 mod from_lifecycle;
@@ -29,31 +29,31 @@ use super::unbilled::{AccruingBalance, Unbilled};
 use fen_terms::{Day, Instalment};
 use rows::{CompactRow, Rows};
 
-/// How far a loan has come.
+/// The repayment progress of a loan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct CompactState {
-    /// The day the money was paid out.
+    /// The disbursement date.
     pub(crate) disbursed_on: Day,
-    /// How much.
+    /// The amount disbursed.
     pub(crate) principal: Money,
-    /// What of it is owed.
+    /// The outstanding principal.
     pub(crate) owed: Money,
-    /// All interest paid.
+    /// The total interest paid.
     pub(crate) interest_paid: Money,
-    /// Interest for lateness of the instalments that are settled; all of it is paid.
+    /// The penalty interest of the settled instalments, all of which is paid.
     pub(crate) settled_penalty_interest: Money,
-    /// What of the running instalment's interest for lateness is paid.
+    /// The penalty interest paid on the current instalment.
     pub(crate) current_penalty_paid: Money,
-    /// Its overdue principal times the days overdue, summed up to `as_of`.
+    /// The current instalment's overdue principal multiplied by the days overdue, accumulated up to `as_of`.
     pub(crate) overdue_principal_days: u128,
-    /// How many instalments are settled: the next one is running.
+    /// Number of settled instalments. The next one is the current instalment.
     pub(crate) settled: u16,
-    /// The day all of this is as of.
+    /// The date as of which these values are valid.
     pub(crate) as_of: Day,
 }
 
 impl CompactState {
-    /// A loan just paid out.
+    /// Creates the state of a newly disbursed loan.
     pub(crate) const fn new(principal: Money, disbursed_on: Day) -> Self {
         Self {
             disbursed_on,
@@ -69,14 +69,15 @@ impl CompactState {
     }
 }
 
-/// A compact state with its instalments, to be carried on.
+/// A compact state together with its instalments, ready to be advanced.
 #[derive(Clone)]
 pub(crate) struct CompactLoan<'a> {
     pub(crate) compact: CompactState,
     compact_terms: &'a CompactTerms,
-    /// Known are the running one and the one behind it, and all up to the first that is due after `as_of`.
+    /// Calculated up to the instalment after the current one, and at least up to the first one due after
+    /// `as_of`.
     rows: Rows<'a>,
-    /// Principal and interest of the instalments that are settled.
+    /// The total principal and interest of the settled instalments.
     settled: (Money, Money),
 }
 
@@ -88,14 +89,14 @@ fn interest_of(row: &Instalment) -> Money {
     super::lifecycle::from_terms(row.interest)
 }
 
-/// Principal times days.
+/// Returns the principal multiplied by the number of days from `from` to `to`.
 fn principal_days(principal: Money, from: Day, to: Day) -> u128 {
     let days = u128::try_from(from.days_until(to)).unwrap_or(0);
     principal.or_zero().to_amount().get().saturating_mul(days)
 }
 
 impl<'a> CompactLoan<'a> {
-    /// Takes up a compact state.
+    /// Loads a compact state and calculates the instalments that it needs.
     pub(crate) fn load(compact: CompactState, compact_terms: &'a CompactTerms) -> Self {
         let mut rows = Rows::of(compact_terms, compact.principal, compact.disbursed_on);
         let settled = usize::from(compact.settled);
@@ -110,17 +111,17 @@ impl<'a> CompactLoan<'a> {
         run
     }
 
-    /// The instalment that the money has come to; none once all are settled.
+    /// Returns the current instalment, or `None` if all are settled.
     fn current_instalment(&self) -> Option<&CompactRow> {
         self.rows.get(usize::from(self.compact.settled))
     }
 
-    /// Those from the running one on, as far as they are known.
+    /// Returns the calculated instalments from the current one on.
     fn unsettled(&self) -> impl Iterator<Item = &CompactRow> {
         self.rows.iter().skip(usize::from(self.compact.settled))
     }
 
-    /// What is outstanding of the running instalment.
+    /// Returns the outstanding amounts of the current instalment.
     fn outstanding(&self, row: &CompactRow) -> Parts {
         let compact = &self.compact;
         Parts {
@@ -131,7 +132,7 @@ impl<'a> CompactLoan<'a> {
         }
     }
 
-    /// Interest for lateness on principal-days, rounded by the product's rule.
+    /// Returns the penalty interest on a number of principal-days, rounded by the product's rule.
     fn penalty_interest(&self, days: u128) -> Money {
         let Some(penalty_rate) = self.compact_terms.penalty_rate else { return Money::ZERO };
         let rounding = &self.compact_terms.rounding;
@@ -140,7 +141,7 @@ impl<'a> CompactLoan<'a> {
         super::lifecycle::from_terms(money.expect("lateness of bounded principal is bounded"))
     }
 
-    /// Lets the days up to one pass.
+    /// Advances the state to the day `to`.
     pub(crate) fn advance_to(&mut self, to: Day) {
         if to <= self.compact.as_of {
             return;
@@ -156,7 +157,7 @@ impl<'a> CompactLoan<'a> {
         self.rows.calculate_through(0, to);
     }
 
-    /// Moves on past what is settled.
+    /// Advances past the instalments that are settled.
     fn skip_settled(&mut self) {
         while let Some(&row) = self.current_instalment()
             && self.outstanding(&row).total().is_zero()
@@ -176,8 +177,8 @@ impl<'a> CompactLoan<'a> {
         }
     }
 
-    /// Takes a repayment on the day that the compact state is as of. `None` where the money goes another way than the
-    /// ordinary one: past all that is owed, or in advance to other instalments than the next.
+    /// Applies a repayment on the state's `as_of` date. Returns `None` if the compact state cannot represent
+    /// it: an overpayment, or an advance payment to instalments other than the next ones.
     pub(crate) fn pay(&mut self, amount: Money, in_advance: Option<InAdvance>) -> Option<()> {
         let in_advance = in_advance.unwrap_or(self.compact_terms.in_advance);
         let mut rest = amount;
@@ -205,7 +206,7 @@ impl<'a> CompactLoan<'a> {
         Some(())
     }
 
-    /// What is due up to a day and not paid.
+    /// Returns the unpaid amount due on or before a day.
     pub(crate) fn due_through(&mut self, day: Day) -> Money {
         self.rows.calculate_through(0, day);
         let mut sum = Money::ZERO;
@@ -219,28 +220,28 @@ impl<'a> CompactLoan<'a> {
         sum
     }
 
-    /// Interest for lateness of an instalment behind the running one.
+    /// Returns the penalty interest of an instalment after the current one.
     fn later_penalty_interest(&self, row: &CompactRow) -> Money {
         self.penalty_interest(principal_days(row.principal, row.due, self.compact.as_of))
     }
 
-    /// Whether nothing is owed.
+    /// Returns whether the loan is fully repaid.
     pub(crate) fn is_closed(&self) -> bool {
         self.current_instalment().is_none()
     }
 
-    /// The due day of the running instalment, if it was due before a day.
+    /// Returns the due date of the current instalment, if it is before `as_of`.
     pub(crate) fn overdue_since(&self, as_of: Day) -> Option<Day> {
         self.current_instalment().map(|row| row.due).filter(|due| *due < as_of)
     }
 
-    /// Days past due of the running instalment.
+    /// Returns the days past due of the current instalment.
     fn days_past_due(&self) -> u32 {
         let days = self.current_instalment().map_or(0, |row| row.due.days_until(self.compact.as_of));
         days.max(0).unsigned_abs()
     }
 
-    /// All interest for lateness charged.
+    /// Returns the total penalty interest charged.
     fn total_penalty_interest(&self) -> Money {
         let mut sum = self.compact.settled_penalty_interest + self.penalty_interest(self.compact.overdue_principal_days);
         if self.compact_terms.has_penalty_interest() {
@@ -251,7 +252,8 @@ impl<'a> CompactLoan<'a> {
         sum
     }
 
-    /// What the loan comes to in its product's control accounts: see [`position`](super::position::position).
+    /// Returns the loan's balances in its product's control accounts; see
+    /// [`position`](super::position::position).
     pub(crate) fn position(&self) -> Position {
         let compact = &self.compact;
         let billed = self
@@ -282,7 +284,8 @@ impl<'a> CompactLoan<'a> {
         position
     }
 
-    /// What it earns before it is billed: see [`Life::unbilled`](super::life::Life::unbilled).
+    /// Returns the interest that accrues but is not billed yet; see
+    /// [`LoanLifecycle::unbilled`](super::lifecycle::LoanLifecycle::unbilled).
     pub(crate) fn unbilled(&self) -> Unbilled {
         let compact = &self.compact;
         if self.is_closed() || self.compact_terms.classes.is_non_accrual(self.days_past_due()) {
@@ -297,7 +300,8 @@ impl<'a> CompactLoan<'a> {
         Unbilled::of(AccruingBalance { rate, sum, from: current.from }, (compact.interest_paid - billed).or_zero())
     }
 
-    /// The next day on which the position changes of itself: see [`next_change`](super::position::next_change).
+    /// Returns the next day on which the position changes without an event; see
+    /// [`next_change`](super::position::next_change).
     pub(crate) fn next_change(&self) -> Option<Day> {
         let as_of = self.compact.as_of;
         let billed = self.rows.iter().map(|row| row.due).find(|due| *due > as_of);

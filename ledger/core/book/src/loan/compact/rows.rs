@@ -1,17 +1,17 @@
-//! The instalments of a loan as far as they are settled, and the next ones when they are asked for.
+//! A loan's instalments, calculated lazily: the settled ones, and later ones on demand.
 //!
-//! A loan of twenty instalments that is in its third needs four of them. They follow from the contract, the principal and
-//! the day, one after the other, so the rest is not reckoned.
+//! A loan in the third of twenty instalments needs only four of them. They are derived in sequence from the
+//! contract, the principal and the disbursement date, so the rest are never calculated.
 
 use super::super::lifecycle::{from_terms, to_terms};
 use super::super::money::Money;
 use super::eligibility::CompactTerms;
 use fen_terms::{Day, Instalment, plain::Walk};
 
-/// So many are kept in place; of longer loans near their end, the rest on the heap.
+/// Number of rows stored inline. Longer loans spill the rest to the heap as they near their end.
 const INLINE_ROWS: usize = 12;
 
-/// What of an instalment the compact state looks at.
+/// The fields of an instalment that the compact state uses.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CompactRow {
     /// The first day of its period.
@@ -19,7 +19,7 @@ pub(super) struct CompactRow {
     pub(super) due: Day,
     pub(super) principal: Money,
     pub(super) interest: Money,
-    /// The principal owed after it, if all is paid as planned.
+    /// The outstanding principal after this instalment, if everything is paid as scheduled.
     pub(super) outstanding: Money,
 }
 
@@ -32,7 +32,7 @@ impl CompactRow {
         outstanding: Money::ZERO,
     };
 
-    /// The same as an instalment of the terms.
+    /// Converts the row to a schedule instalment.
     pub(super) fn instalment(&self) -> Instalment {
         Instalment {
             from: self.from,
@@ -57,20 +57,20 @@ impl From<Instalment> for CompactRow {
     }
 }
 
-/// See the module's words.
+/// The lazily calculated instalments. See the module documentation.
 #[derive(Clone)]
 pub(super) struct Rows<'a> {
     walk: Walk<'a>,
     inline: [CompactRow; INLINE_ROWS],
     spilled: Vec<CompactRow>,
-    /// How many are known.
+    /// Number of rows calculated so far.
     calculated: usize,
-    /// How many there are.
+    /// Total number of rows.
     count: usize,
 }
 
 impl<'a> Rows<'a> {
-    /// Those of a loan whose contract was found to have them, none of them reckoned yet.
+    /// Creates the rows of a loan whose contract is known to be eligible, without calculating any yet.
     pub(super) fn of(compact_terms: &'a CompactTerms, principal: Money, disbursed_on: Day) -> Self {
         let walk = compact_terms.plain.walk(to_terms(principal), disbursed_on);
         Self {
@@ -82,7 +82,7 @@ impl<'a> Rows<'a> {
         }
     }
 
-    /// Makes known the row of an index, and all rows up to the first that is due after a day.
+    /// Calculates the rows up to `index`, and up to the first one due after `day`.
     pub(super) fn calculate_through(&mut self, index: usize, day: Day) {
         while self.calculated < self.count
             && (self.calculated <= index || self.last().is_none_or(|last| last.due <= day))
@@ -100,7 +100,7 @@ impl<'a> Rows<'a> {
         self.get(self.calculated.checked_sub(1)?)
     }
 
-    /// A row that is known; none behind the last of all.
+    /// Returns a calculated row, or `None` past the end of the schedule.
     pub(super) fn get(&self, index: usize) -> Option<&CompactRow> {
         if index >= self.calculated {
             assert!(self.calculated == self.count, "a row is made known before it is looked at");
@@ -112,7 +112,7 @@ impl<'a> Rows<'a> {
         }
     }
 
-    /// Those known, in order.
+    /// Returns the calculated rows in order.
     pub(super) fn iter(&self) -> impl Iterator<Item = &CompactRow> {
         self.inline.iter().take(self.calculated).chain(&self.spilled)
     }

@@ -1,8 +1,10 @@
-//! A compact state at a glance: what a portfolio asks of it, from its figures and one due day, without its instalments. Ten
-//! million loans are read so in the time that a hundred thousand take to be told row by row.
+//! A cheap summary of a compact state for portfolio reports, calculated from its totals and one due date
+//! without building its instalments. Ten million loans are summarised in the time that it takes to expand a
+//! hundred thousand row by row.
 //!
-//! **Invariant.** The same as the compact state carried on to the day ([`Run`](super::Run)); held against it in
-//! `tests/compact.rs`, where portfolios are added up from the folds of all loans.
+//! **Invariant.** The result equals that of advancing the compact state to the same day
+//! ([`CompactLoan`](super::CompactLoan)). This is tested in `tests/compact.rs`, which sums portfolios from
+//! the folds of all loans.
 
 use super::{CompactState, CompactTerms};
 use crate::loan::accrual;
@@ -10,19 +12,19 @@ use crate::loan::money::Money;
 use crate::loan::position::Classification;
 use fen_terms::Day;
 
-/// How a loan in the compact state stands on a day.
+/// The status of a compact loan on a given day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct CompactSummary {
     /// Days past due, class and stage.
     pub(crate) status: Classification,
-    /// What is provided for it.
+    /// The loan's provision.
     pub(crate) provision: Money,
     /// Whether nothing is owed.
     pub(crate) is_closed: bool,
 }
 
 impl CompactState {
-    /// How it stands on a day, not before the one that it is as of.
+    /// Returns the loan's status on `today`, or on the state's as-of date if that is later.
     pub(crate) fn summary(&self, ordinary: &CompactTerms, today: Day) -> CompactSummary {
         let is_closed = usize::from(self.settled) >= ordinary.plain.row_count();
         let due = if is_closed { None } else { ordinary.plain.due_on(self.disbursed_on, self.settled) };

@@ -1,7 +1,9 @@
-//! What was agreed, once for all loans that agree on it: a product's version, the terms that a loan states for
-//! itself, and the rules that it was made under. Ten million loans of a few products share a few hundred contracts; each loan's record names its own.
+//! Interned loan agreements. An agreement is a product version, the terms that a loan specifies itself, and
+//! the behaviour version under which it was made. Ten million loans of a few products share a few hundred
+//! contracts, and each loan record references one.
 //!
-//! **Invariant.** An agreement is appended, never changed: its number stays what it is, in memory and in checkpoints.
+//! **Invariant.** Agreements are append-only and immutable. An agreement's number never changes, in memory or
+//! in checkpoints.
 
 use super::super::compact::CompactTerms;
 use super::super::contract::Contract;
@@ -11,34 +13,35 @@ use crate::behaviour::Behaviour;
 use crate::codec::{Reader, Writer};
 use std::collections::BTreeMap;
 
-/// So many agreements are looked at one by one before their index is asked.
+/// The number of recent agreements that are scanned before the index is consulted.
 const RECENT_MAX: usize = 16;
 
 /// One agreement.
 pub(crate) struct LoanAgreement {
-    /// The product.
+    /// The product id.
     pub(crate) product_id: ProductId,
-    /// Its version.
+    /// The product version.
     pub(crate) version: u32,
-    /// What the loan states for itself.
+    /// The terms that the loan specifies itself.
     pub(crate) loan_terms: SpecifiedTerms,
-    /// Both put together.
+    /// The product's and the loan's terms combined.
     pub(crate) contract: Contract,
-    /// What such loans have in common in the compact state, if they can have it.
+    /// The parameters that such loans share in the compact state, if they are eligible for it.
     pub(crate) ordinary: Option<CompactTerms>,
 }
 
-/// See the module's words.
+/// The table of interned agreements. See the module documentation.
 #[derive(Default)]
 pub(crate) struct Agreements {
     all: Vec<LoanAgreement>,
     numbers: BTreeMap<Vec<u8>, u32>,
-    /// Those that came last, in no order: loans come in rows of a few kinds.
+    /// The most recently used agreements, unordered. Loans tend to arrive in runs of a few kinds.
     recent: Vec<u32>,
     pub(crate) blobs: BlobStore,
 }
 
-/// The agreement's bytes in a checkpoint; the first rules are not named, as release 0.1.0 knew no others.
+/// Encodes an agreement for a checkpoint. The first behaviour version is omitted, because release 0.1.0 had
+/// no others.
 fn key(product_id: ProductId, version: u32, loan_terms: &SpecifiedTerms, behaviour: Behaviour) -> Vec<u8> {
     let mut writer = Writer::default();
     writer.u128(product_id);
@@ -51,18 +54,18 @@ fn key(product_id: ProductId, version: u32, loan_terms: &SpecifiedTerms, behavio
 }
 
 impl Agreements {
-    /// The agreement of a number.
+    /// Returns the agreement with this number.
     pub(crate) fn get(&self, number: u32) -> &LoanAgreement {
         let index = usize::try_from(number).unwrap_or(usize::MAX);
         self.all.get(index).expect("a loan's agreement is kept")
     }
 
-    /// How many there are.
+    /// Returns the number of agreements.
     pub(crate) fn len(&self) -> usize {
         self.all.len()
     }
 
-    /// The number of an agreement that was made before.
+    /// Returns the number of an existing agreement.
     pub(crate) fn find(
         &self,
         product_id: ProductId,
@@ -80,7 +83,7 @@ impl Agreements {
         recent.or_else(|| self.numbers.get(&key(product_id, version, loan_terms, behaviour)).copied())
     }
 
-    /// Keeps an agreement, and says its number. Its terms were found good by a plan.
+    /// Interns an agreement and returns its number. The planning step has already validated its terms.
     pub(crate) fn intern(
         &mut self,
         product: &Product,
@@ -124,7 +127,7 @@ impl Agreements {
         number
     }
 
-    /// The agreements of a checkpoint's blob store; `None` where it makes no sense.
+    /// Restores the agreements from a checkpoint's blob store. Returns `None` if it is invalid.
     pub(crate) fn restore<'a>(
         blobs: BlobStore,
         product: impl Fn(ProductId, u32) -> Option<&'a Product>,

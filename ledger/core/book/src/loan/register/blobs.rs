@@ -1,15 +1,17 @@
-//! An append-only blob store: bytes of any length, never changed, in pages that a checkpoint takes one by one.
+//! An append-only store of immutable, variable-length blobs, held in pages that a checkpoint copies
+//! individually.
 //!
-//! What has no fixed size (orders of the rarer kinds, terms that a loan states for itself) is written here once and
-//! named by the number of its first line. An entry is its length and its bytes, filled up with zeros to whole lines.
+//! Variable-size data (the less common loan commands, loan-specific terms) is written here once and
+//! referenced by the number of its first line. An entry is its length followed by its bytes, zero-padded to a
+//! whole number of lines.
 
 use crate::pages::{PagedTable, per_page};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// Bytes in a line.
+/// The size of a line in bytes.
 const LINE_BYTES: usize = 32;
 
-/// One line.
+/// The allocation unit of the store.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct Line([u8; LINE_BYTES]);
@@ -17,14 +19,14 @@ pub(crate) struct Line([u8; LINE_BYTES]);
 /// The lines of a blob store.
 pub(crate) type Lines = PagedTable<Line, { per_page::<Line>() }>;
 
-/// See the module's words.
+/// An append-only blob store. See the module documentation.
 #[derive(Default)]
 pub(crate) struct BlobStore {
     pub(crate) lines: Lines,
 }
 
 impl BlobStore {
-    /// Writes an entry, and says where it begins.
+    /// Appends an entry and returns the number of its first line.
     pub(crate) fn write(&mut self, bytes: &[u8]) -> u32 {
         let position = u32::try_from(self.lines.len()).expect("a blob store has fewer than 2^32 lines");
         let len = u32::try_from(bytes.len()).expect("an entry is as short as a command");
@@ -39,7 +41,8 @@ impl BlobStore {
         position
     }
 
-    /// The entry that begins at a place, and where the next one begins; `None` where none can.
+    /// Returns the entry at a position and the position of the next one, or `None` if no valid entry can
+    /// start there.
     pub(crate) fn read(&self, position: u32) -> Option<(Vec<u8>, u32)> {
         let first = usize::try_from(position).ok()?;
         if first >= self.lines.len() {
@@ -61,7 +64,7 @@ impl BlobStore {
         Some((bytes, u32::try_from(next_position).ok()?))
     }
 
-    /// All entries, in the order written.
+    /// Returns all entries in the order in which they were written.
     pub(crate) fn entries(&self) -> impl Iterator<Item = Option<Vec<u8>>> + '_ {
         let mut position = 0_u32;
         let end = u32::try_from(self.lines.len()).unwrap_or(u32::MAX);

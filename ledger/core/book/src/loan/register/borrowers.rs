@@ -1,8 +1,8 @@
-//! Who owes how much of a product: each borrower's open loans of a product are one linked list, so that limits per
-//! borrower and counts of borrowers cost no map of ten million entries.
+//! Tracks each borrower's exposure to a product. A borrower's open loans of a product form one linked list,
+//! so that per-borrower limits and borrower counts do not need a map with ten million entries.
 //!
-//! **Invariants.** Exactly the loans with principal owed are on a list; a borrower without such loans has none. All of
-//! it follows from the loans' records: nothing is in a checkpoint.
+//! **Invariants.** A loan is on a list if and only if it has outstanding principal. A borrower without such
+//! loans has no list. The lists are derived from the loan records and are not stored in checkpoints.
 
 use super::LoanSlot;
 use crate::quantity::AccountId;
@@ -11,13 +11,13 @@ use crate::slots::{SlotIndex, hash_of};
 
 const NONE: LoanSlot = LoanSlot::MAX;
 
-/// Who borrows through an account: its upper half, or the whole id where that is zero.
+/// Returns the customer of an account: the upper half of its id, or the entire id if that half is zero.
 pub(crate) fn customer(account: AccountId) -> u128 {
     let upper = account.get() >> 64;
     if upper == 0 { account.get() } else { upper }
 }
 
-/// A borrower of a product, named by the product's id and the customer.
+/// A borrower of a product, identified by the product id and the customer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Borrower {
     pub(crate) product_id: u128,
@@ -30,11 +30,11 @@ impl Borrower {
     }
 }
 
-/// See the module's words.
+/// The per-borrower lists of open loans. See the module documentation.
 pub(crate) struct Borrowers {
     /// The first loan of each borrower's list.
     first: SlotIndex,
-    /// By slot, the next loan of the same list; none for the last one, and for loans on no list.
+    /// The next loan on the same list, by slot. Unset for the last loan and for loans on no list.
     next: Vec<LoanSlot>,
 }
 
@@ -49,7 +49,8 @@ fn to_usize(slot: LoanSlot) -> usize {
 }
 
 impl Borrowers {
-    /// The lists of all open loans, given in order of their slots, out of `loans`; and those whose borrower had one before.
+    /// Rebuilds the lists from the open loans, given in slot order, out of `loans` in total. Also returns the
+    /// loans that are not their borrower's first.
     pub(crate) fn restore(
         loans: usize,
         open: impl Iterator<Item = LoanSlot>,
@@ -66,12 +67,12 @@ impl Borrowers {
         (borrowers, additional)
     }
 
-    /// Looks ahead: the entry at a borrower's home in the index.
+    /// Prefetches the index entry in a borrower's home bucket.
     pub(crate) fn peek(&self, borrower: Borrower) -> u64 {
         self.first.peek(borrower.hash())
     }
 
-    /// The open loans of a borrower. `of` says whose a loan is.
+    /// Returns a borrower's open loans. `borrower_of` maps a loan to its borrower.
     pub(crate) fn loans(
         &self,
         borrower: Borrower,
@@ -85,7 +86,7 @@ impl Borrowers {
         })
     }
 
-    /// Puts a loan on its borrower's list; true where it is the first one there.
+    /// Adds a loan to its borrower's list. Returns true if it is the first loan on the list.
     pub(crate) fn add(&mut self, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> Borrower) -> bool {
         if self.next.len() <= to_usize(slot) {
             self.next.resize(to_usize(slot).saturating_add(1), NONE);
@@ -103,7 +104,7 @@ impl Borrowers {
         first.is_none()
     }
 
-    /// Takes a loan off its borrower's list; true where it was the last one there.
+    /// Removes a loan from its borrower's list. Returns true if it was the last loan on the list.
     pub(crate) fn remove(&mut self, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> Borrower) -> bool {
         let borrower = borrower_of(slot);
         let hash = borrower.hash();

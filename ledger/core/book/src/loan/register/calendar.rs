@@ -1,37 +1,39 @@
-//! Which loans change of themselves on which day: four bytes a loan, and no scan.
+//! A schedule of the loans whose state changes automatically on each day. It costs four bytes per loan and
+//! avoids a scan.
 //!
-//! A loan's record names the one day on which it wakes; the calendar lists, for each day, the loans that were ever to
-//! wake on it. An entry whose loan wakes on another day by now is passed over. A day's loans are taken in the order
-//! of their slots, so neither a restart nor the size of chunks changes what comes first.
+//! A loan's record holds the single day on which it next wakes. For each day, the calendar lists every loan
+//! that was ever scheduled for it, and entries whose loan has since been rescheduled are skipped. A day's
+//! loans are processed in slot order, so neither a restart nor the chunk size changes the order.
 
 use super::LoanSlot;
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
-/// The loans of one day.
+/// The loans scheduled for one day.
 #[derive(Default)]
 struct DayBucket {
-    /// Those not taken yet.
+    /// The loans that have not been taken yet.
     slots: Vec<LoanSlot>,
-    /// Whether they stand from the last slot to the first.
+    /// Whether the slots are sorted in descending order.
     is_sorted: bool,
 }
 
-/// See the module's words.
+/// The wake-up schedule of loans. See the module documentation.
 #[derive(Default)]
 pub(crate) struct Calendar {
     days: BTreeMap<Day, DayBucket>,
 }
 
 impl Calendar {
-    /// Notes that a loan wakes on a day.
+    /// Schedules a loan to wake on a day.
     pub(crate) fn schedule(&mut self, day: Day, slot: LoanSlot) {
         let bucket = self.days.entry(day).or_default();
         bucket.slots.push(slot);
         bucket.is_sorted = false;
     }
 
-    /// The first day on which a loan still wakes. `wakes_on` says when a loan really does.
+    /// Returns the first day on which a loan is still scheduled. `wakes_on` returns a loan's actual wake
+    /// date.
     pub(crate) fn first_day(&mut self, wakes_on: impl Fn(LoanSlot) -> Option<Day>) -> Option<Day> {
         loop {
             let mut entry = self.days.first_entry()?;
@@ -48,7 +50,7 @@ impl Calendar {
         }
     }
 
-    /// Takes at most `room` loans that wake on a day off its page.
+    /// Removes and returns at most `limit` loans that wake on a day.
     pub(crate) fn take(
         &mut self,
         day: Day,

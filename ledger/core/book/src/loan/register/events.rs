@@ -1,4 +1,4 @@
-//! The orders that were taken, by their ids: 48 bytes each, and a blob store for those that do not fit.
+//! Accepted loan commands, indexed by id. Each takes 48 bytes, and those that do not fit use a blob store.
 
 use super::super::allocation::InAdvance;
 use super::super::event::EventId;
@@ -10,7 +10,7 @@ use crate::codec::{Reader, Writer};
 use crate::quantity::{AccountId, Amount};
 use crate::slots::{SlotIndex, hash_of};
 
-/// See the module's words.
+/// The table of accepted loan commands. See the module documentation.
 pub(crate) struct Events {
     pub(crate) table: EventTable,
     pub(crate) blobs: BlobStore,
@@ -33,18 +33,18 @@ fn to_usize(slot: u32) -> usize {
     usize::try_from(slot).unwrap_or(usize::MAX)
 }
 
-/// An amount of a loan event, which [`MONEY_MAX`](super::super::money::MONEY_MAX) bounds.
+/// Converts the amount of a loan event, which is bounded by [`MONEY_MAX`](super::super::money::MONEY_MAX).
 pub(super) fn to_u64(amount: Amount) -> u64 {
     u64::try_from(amount.get()).expect("an amount of a loan event is bounded")
 }
 
-/// A choice's place among all, plus one; zero for none.
+/// Returns the index of the choice plus one, or zero for none.
 pub(super) fn encode_in_advance(in_advance: Option<InAdvance>) -> u8 {
     let index = in_advance.and_then(|choice| InAdvance::ALL.iter().position(|other| *other == choice));
     index.and_then(|index| u8::try_from(index.saturating_add(1)).ok()).unwrap_or(0)
 }
 
-/// The act of a repayment that its record holds whole.
+/// Reconstructs a repayment that is stored entirely in its record.
 pub(super) fn repayment(event: &EventRecord, loan_account: AccountId) -> LoanAction {
     let choice = usize::from(event.in_advance).checked_sub(1);
     LoanAction::Repay {
@@ -55,12 +55,12 @@ pub(super) fn repayment(event: &EventRecord, loan_account: AccountId) -> LoanAct
 }
 
 impl Events {
-    /// The records of a checkpoint with the index and the highest of their ids, and the blob store.
+    /// Restores the table from a checkpoint's records, their index, their highest id and the blob store.
     pub(super) fn restore(table: EventTable, index: SlotIndex, highest: HighestIds, blobs: BlobStore) -> Self {
         Self { table, blobs, index, highest }
     }
 
-    /// Where an order is.
+    /// Returns the slot of a command.
     pub(crate) fn find(&self, id: EventId) -> Option<u32> {
         if self.highest.is_below(id) {
             return None;
@@ -68,24 +68,24 @@ impl Events {
         self.index.find(hash_of(id), |slot| self.table.get(to_usize(slot)).id == id)
     }
 
-    /// Looks ahead: the entry at an order's home in the index, which it will be looked for or entered at.
+    /// Prefetches the index entry in a command's home bucket, which a lookup or insert will access.
     pub(crate) fn peek(&self, id: EventId) -> u64 {
         self.index.peek(hash_of(id))
     }
 
-    /// The record of an order.
+    /// Returns the record of a command.
     pub(crate) fn record(&self, slot: u32) -> &EventRecord {
         self.table.get(to_usize(slot))
     }
 
-    /// An order whose fields are in the blob store.
+    /// Reads a command whose fields are in the blob store.
     pub(super) fn read_from_blobs(&self, event: &EventRecord) -> LoanOrder {
         let read = u32::try_from(event.amount).ok().and_then(|index| self.blobs.read(index));
         let order = read.and_then(|(bytes, _)| Reader::new(&bytes).order());
         order.expect("what is in the blob store was written as an order")
     }
 
-    /// Writes an order into the blob store.
+    /// Writes a command to the blob store.
     pub(super) fn write(&mut self, order: &LoanOrder) -> u32 {
         let mut writer = Writer::default();
         writer.order(order);
@@ -100,7 +100,7 @@ impl Events {
         slot
     }
 
-    /// Marks an order as taken back.
+    /// Marks a command as reversed.
     pub(crate) fn reverse(&mut self, slot: u32) {
         self.table.get_mut(to_usize(slot)).is_reversed = 1;
     }

@@ -1,12 +1,13 @@
-//! The register: how the loans of a book are kept. Every loan has a record, every order taken has one, and what has no
-//! fixed size stands in a blob store; all of it in pages, so that a checkpoint takes what changed and nothing else.
+//! The register that stores a book's loans. Every loan and every accepted command has a record, and
+//! variable-size data is in a blob store. All of it is paged, so that a checkpoint copies only what changed.
 //!
-//! A loan in the compact state ([`compact`](super::compact)) is its record and nothing more. One that is folded has its
-//! events in memory beside it ([`Loan`]). Either can be told as a [`Loan`]: its events hang on a chain from the newest
-//! to the oldest. Indexes (ids, calendar, borrowers) follow from the records and are made anew at a restart.
+//! A loan in the compact state ([`compact`](super::compact)) consists only of its record. A folded loan,
+//! whose state is computed by replaying its events, also has those events in memory ([`Loan`]). Either can be
+//! materialized as a [`Loan`], because its events are linked from newest to oldest. The indexes (ids,
+//! calendar, borrowers) are derived from the records and rebuilt on restart.
 //!
-//! **Invariants.** A slot is never used again. A loan is in `folded` if and only if its record has no
-//! compact state. `borrowers` and `calendar` agree with the records' `owed` and `wakes_on`.
+//! **Invariants.** A slot is never reused. A loan is in `folded` if and only if its record has no compact
+//! state. `borrowers` and `calendar` agree with the records' `owed` and `wakes_on`.
 
 mod agreements;
 mod blobs;
@@ -36,10 +37,10 @@ use crate::slots::{SlotIndex, hash_of};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Where a loan's record is: dense, in order of creation.
+/// The index of a loan's record. Slots are dense and in order of creation.
 pub(crate) type LoanSlot = u32;
 
-/// See the module's words.
+/// The storage of all loans in a book. See the module documentation.
 pub(crate) struct Register {
     pub(crate) records: LoanTable,
     pub(crate) facts: FactsTable,
@@ -49,7 +50,7 @@ pub(crate) struct Register {
     pub(crate) borrowers: Borrowers,
     /// The loans without a compact state.
     pub(crate) folded: BTreeMap<LoanSlot, Loan>,
-    /// By borrower; see [`unsettled`].
+    /// Unsettled loans by borrower. See [`unsettled`].
     unsettled: BTreeSet<(u128, LoanSlot)>,
     index: SlotIndex,
 }
@@ -70,45 +71,45 @@ impl Default for Register {
     }
 }
 
-/// Whether a loan is a line that is drawn upon.
+/// Whether a loan is a credit line.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum CreditLine {
-    /// It is none.
+    /// The loan is not a credit line.
     None,
-    /// It is one of so much.
+    /// An open credit line with this limit.
     Open(Money),
-    /// It was one, and its opening was taken back.
+    /// A credit line whose opening was reversed.
     Cancelled,
 }
 
-/// A slot as an index.
+/// Converts a slot to an index.
 pub(crate) fn to_usize(slot: LoanSlot) -> usize {
     usize::try_from(slot).unwrap_or(usize::MAX)
 }
 
-/// Whose a loan is.
+/// Returns the borrower of a loan.
 fn borrower_of(record: &LoanRecord, agreements: &Agreements, accounts: &Accounts) -> Borrower {
     let product_id = agreements.get(record.agreement).product_id;
     Borrower { product_id, customer: customer(accounts.get(record.account).id) }
 }
 
 impl Register {
-    /// How many loans there are.
+    /// Returns the number of loans.
     pub(crate) fn len(&self) -> usize {
         self.records.len()
     }
 
-    /// Every slot.
+    /// Returns all slots.
     pub(crate) fn slots(&self) -> impl Iterator<Item = LoanSlot> + use<> {
         0..u32::try_from(self.len()).unwrap_or(u32::MAX)
     }
 
-    /// Where a loan is; nowhere once another shard has it.
+    /// Returns a loan's slot, or `None` once the loan has moved to another shard.
     pub(crate) fn slot_of(&self, id: LoanId) -> Option<LoanSlot> {
         self.find(id, false)
     }
 
-    /// Where a loan is, or was before another shard had it.
+    /// Returns the slot that a loan has, or had before it moved to another shard.
     pub(crate) fn find(&self, id: LoanId, has_moved_away: bool) -> Option<LoanSlot> {
         self.index.find(hash_of(id), |slot| {
             let record = self.records.get(to_usize(slot));
@@ -116,22 +117,22 @@ impl Register {
         })
     }
 
-    /// Looks ahead: the entry at a loan's home in the index.
+    /// Prefetches the index entry in a loan's home bucket.
     pub(crate) fn peek(&self, hash: u32) -> u64 {
         self.index.peek(hash)
     }
 
-    /// Looks ahead: the account of the loan that most likely is meant, so that its record is in cache.
+    /// Prefetches the record of the most likely matching loan and returns its account.
     pub(crate) fn peek_record(&self, hash: u32) -> Option<AccountSlot> {
         self.index.candidate(hash).map(|slot| self.record(slot).account)
     }
 
-    /// A loan's record.
+    /// Returns a loan's record.
     pub(crate) fn record(&self, slot: LoanSlot) -> &LoanRecord {
         self.records.get(to_usize(slot))
     }
 
-    /// What was agreed for a loan.
+    /// Returns a loan's agreement.
     pub(crate) fn agreement(&self, slot: LoanSlot) -> &LoanAgreement {
         self.agreements.get(self.record(slot).agreement)
     }
@@ -144,14 +145,14 @@ impl Register {
         slot
     }
 
-    /// The compact state of a loan, if it has one, to be carried on.
+    /// Returns a loan's compact state, if it has one, in a form that can be advanced.
     pub(crate) fn run(&self, slot: LoanSlot) -> Option<CompactLoan<'_>> {
         let compact = self.record(slot).compact()?;
         let ordinary = self.agreement(slot).ordinary.as_ref();
         Some(CompactLoan::load(compact, ordinary.expect("a compact state is of an ordinary contract")))
     }
 
-    /// The compact state of a loan, if it has one, at a glance.
+    /// Returns a loan's compact state, if it has one, with a summary as of `today`.
     pub(crate) fn compact_summary(&self, slot: LoanSlot, today: Day) -> Option<(CompactState, CompactSummary)> {
         let compact = self.record(slot).compact()?;
         let ordinary = self.agreement(slot).ordinary.as_ref();
@@ -159,31 +160,31 @@ impl Register {
         Some((compact, compact_summary))
     }
 
-    /// The account that a loan is paid out to.
+    /// Returns the account to which a loan is disbursed.
     pub(crate) fn account(&self, slot: LoanSlot) -> AccountSlot {
         self.record(slot).account
     }
 
-    /// Whose a loan is.
+    /// Returns the borrower of a loan.
     pub(crate) fn borrower(&self, slot: LoanSlot, accounts: &Accounts) -> Borrower {
         borrower_of(self.record(slot), &self.agreements, accounts)
     }
 
-    /// What a borrower owes of a product, if anything.
+    /// Returns the principal that a borrower owes on a product, if any.
     pub(crate) fn owed_by(&self, borrower: Borrower, accounts: &Accounts) -> Option<Money> {
         let loans = self.borrowers.loans(borrower, |slot| self.borrower(slot, accounts));
         loans.map(|slot| self.record(slot).owed()).reduce(|sum, owed| sum + owed)
     }
 
-    /// Whether a loan is the first on its borrower's list.
+    /// Returns whether a loan is the first on its borrower's list.
     pub(crate) fn is_first(&self, slot: LoanSlot, accounts: &Accounts) -> bool {
         let mut list =
             self.borrowers.loans(self.borrower(slot, accounts), |slot| self.borrower(slot, accounts));
         list.next() == Some(slot)
     }
 
-    /// Enters how a loan stands in the calendar and on its borrower's list. Says how many borrowers of its product
-    /// came (1) or went (-1).
+    /// Updates the calendar and the borrower's list after a loan has changed. Returns the change in the
+    /// product's borrower count: 1, 0 or -1.
     pub(crate) fn update_indexes(&mut self, slot: LoanSlot, before: &LoanRecord, accounts: &Accounts) -> i32 {
         let after = *self.record(slot);
         if let Some(day) = after.wakes_on().filter(|_| before.wakes_on() != after.wakes_on()) {
@@ -198,7 +199,7 @@ impl Register {
         }
     }
 
-    /// An order that was taken, by its slot.
+    /// Returns the accepted command in a slot.
     pub(crate) fn order_at(&self, event: u32, accounts: &Accounts) -> LoanOrder {
         let event_record = *self.events.record(event);
         let slot = event_record.loan;
@@ -222,7 +223,7 @@ impl Register {
         LoanOrder { id: event_record.id, loan_id: record.id, effective_on, act: action }
     }
 
-    /// The events of a loan in order of arrival, without those reversed.
+    /// Returns a loan's events in order of arrival, excluding reversed ones.
     pub(crate) fn events_of(&self, slot: LoanSlot, accounts: &Accounts) -> Vec<Event> {
         let mut events = Vec::new();
         let mut next = self.record(slot).last_event;
@@ -243,7 +244,7 @@ impl Register {
         events
     }
 
-    /// The first order of a loan.
+    /// Returns the slot of a loan's first command.
     pub(crate) fn first_event(&self, slot: LoanSlot) -> Option<u32> {
         let mut first = self.record(slot).last_event.checked_sub(1)?;
         while let Some(before) = self.events.record(first).previous.checked_sub(1) {
@@ -252,7 +253,7 @@ impl Register {
         Some(first)
     }
 
-    /// The line that a loan is, where it is one: its first order opened it.
+    /// Returns the loan's credit line state. A loan is a credit line if its first command opened one.
     pub(crate) fn credit_line_of(&self, slot: LoanSlot, accounts: &Accounts) -> CreditLine {
         let Some(first) = self.first_event(slot) else { return CreditLine::None };
         let event_record = self.events.record(first);
@@ -267,7 +268,7 @@ impl Register {
         Money::from_amount(opening.amount).map_or(CreditLine::None, CreditLine::Open)
     }
 
-    /// Keeps an order that was taken, as the newest of its loan.
+    /// Stores an accepted command as its loan's newest event.
     pub(crate) fn append_event(&mut self, slot: LoanSlot, order: &LoanOrder, timestamp: Timestamp, accounts: &Accounts) {
         let record = self.record(slot);
         let agreement = self.agreements.get(record.agreement);

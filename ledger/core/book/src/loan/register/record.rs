@@ -1,4 +1,5 @@
-//! A loan's record, the facts kept with it, and the record of an order taken: fixed sizes, page by page in checkpoints.
+//! The fixed-size records of a loan, its origination facts and an accepted command. Checkpoints store them
+//! page by page.
 
 use super::super::compact::CompactState;
 use super::super::money::Money;
@@ -9,46 +10,46 @@ use crate::quantity::{AccountSlot, Timestamp};
 use fen_terms::Day;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// Stands for "no day".
+/// The sentinel for an absent day.
 const NO_DAY: i32 = i32::MIN;
 
-/// A loan. Money in minor units, days as numbers.
+/// The record of a loan. Money is in minor units, and days are day numbers.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct LoanRecord {
     pub(crate) id: u128,
-    /// In the compact state: paid out. Of a loan that is folded: what it may claim of its subsidy.
+    /// In the compact state, the amount disbursed. For a folded loan, the subsidy that it may claim.
     principal: u64,
-    /// Principal owed that counts for limits; in the compact state: all that is owed.
+    /// The outstanding principal that counts towards limits. In the compact state, everything that is owed.
     owed: u64,
-    /// In the compact state, as the next three: see [`CompactState`].
+    /// This field and the next three apply in the compact state. See [`CompactState`].
     interest_paid: u64,
     late_settled: u64,
     late_paid: u64,
     late_days: u64,
     /// The borrower's account.
     pub(crate) account: AccountSlot,
-    /// The number of what was agreed.
+    /// The number of the loan's agreement.
     pub(crate) agreement: u32,
-    /// In the compact state.
+    /// The disbursement date, in the compact state.
     disbursed_on: i32,
-    /// The day that the posted position is as of.
+    /// The date of the posted position.
     as_of: i32,
     wakes_on: i32,
-    /// The slot of its last event, plus one.
+    /// The slot of the loan's last event, plus one.
     pub(crate) last_event: u32,
-    /// In the compact state: how many instalments are settled. Of a loan that is folded: the rules by which its position is
-    /// posted, where these are the fifth or later ones.
+    /// In the compact state, the number of settled instalments. For a folded loan, the behaviour version
+    /// under which its position is posted, if that is 5 or later.
     settled: u16,
-    /// Whether it has a compact state; else it is folded.
+    /// Whether the loan has a compact state. Otherwise it is folded.
     is_compact: u16,
-    /// Whether another shard has it now: here it stays as it was.
+    /// Whether the loan has moved to another shard. The record here is then frozen.
     has_moved_away: u32,
 }
 
 const _: () = assert!(size_of::<LoanRecord>() == 96);
 
-/// The loans' records.
+/// The loan records.
 pub(crate) type LoanTable = PagedTable<LoanRecord, { per_page::<LoanRecord>() }>;
 
 fn day(number: i32) -> Day {
@@ -64,12 +65,12 @@ fn to_money(minor_units: u64) -> Money {
 }
 
 impl LoanRecord {
-    /// A loan that nothing has happened to.
+    /// Creates the record of a loan without events.
     pub(crate) fn new(id: u128, account: AccountSlot, agreement: u32) -> Self {
         Self { id, account, agreement, as_of: Day::MIN.number(), wakes_on: NO_DAY, ..Self::default() }
     }
 
-    /// Its compact state, if it has one.
+    /// Returns the compact state, if the loan has one.
     pub(crate) fn compact(&self) -> Option<CompactState> {
         (self.is_compact != 0).then(|| CompactState {
             disbursed_on: day(self.disbursed_on),
@@ -84,7 +85,7 @@ impl LoanRecord {
         })
     }
 
-    /// Enters a compact state.
+    /// Stores a compact state.
     pub(crate) fn set_compact(&mut self, compact: &CompactState) {
         self.is_compact = 1;
         self.disbursed_on = compact.disbursed_on.number();
@@ -98,7 +99,7 @@ impl LoanRecord {
         self.as_of = compact.as_of.number();
     }
 
-    /// Enters what is kept here of a loan that is folded.
+    /// Stores the fields that the record holds for a folded loan.
     pub(crate) fn set_folded(&mut self, owed: Money, as_of: Day, subsidy_allowance: Money, behaviour: Behaviour) {
         let Self { id, account, agreement, wakes_on, last_event, has_moved_away, .. } = *self;
         *self = Self { id, account, agreement, wakes_on, last_event, has_moved_away, ..Self::default() };
@@ -108,48 +109,49 @@ impl LoanRecord {
         self.settled = if behaviour >= Behaviour::FIFTH { behaviour.get() } else { 0 };
     }
 
-    /// The rules by which the position of a loan that is folded is posted.
+    /// Returns the behaviour version under which a folded loan's position is posted.
     pub(crate) fn behaviour(&self) -> Behaviour {
         if self.is_compact == 0 { Behaviour::new(self.settled) } else { Behaviour::default() }
     }
 
-    /// What it may claim of its subsidy: nothing in the compact state.
+    /// Returns the subsidy that the loan may claim, which is zero in the compact state.
     pub(crate) fn subsidy_allowance(&self) -> Money {
         if self.is_compact == 0 { to_money(self.principal) } else { Money::ZERO }
     }
 
-    /// Principal owed, as it counts for limits: nothing once another shard has the loan.
+    /// Returns the outstanding principal that counts towards limits, which is zero once the loan has moved to
+    /// another shard.
     pub(crate) fn owed(&self) -> Money {
         if self.has_moved_away() { Money::ZERO } else { to_money(self.owed) }
     }
 
-    /// Whether another shard has it.
+    /// Returns whether the loan has moved to another shard.
     pub(crate) fn has_moved_away(&self) -> bool {
         self.has_moved_away != 0
     }
 
-    /// Enters that another shard has it, or that this one has.
+    /// Sets whether the loan has moved to another shard.
     pub(crate) fn set_moved_away(&mut self, has_moved_away: bool) {
         self.has_moved_away = u32::from(has_moved_away);
     }
 
-    /// The day that the posted position is as of.
+    /// Returns the date of the posted position.
     pub(crate) fn as_of(&self) -> Day {
         day(self.as_of)
     }
 
-    /// The next day on which its position changes of itself here.
+    /// Returns the next day on which the loan's position changes automatically on this shard.
     pub(crate) fn wakes_on(&self) -> Option<Day> {
         Day::from_number(self.wakes_on).filter(|_| !self.has_moved_away())
     }
 
-    /// Enters that day.
+    /// Sets the next wake date.
     pub(crate) fn set_wakes_on(&mut self, wakes_on: Option<Day>) {
         self.wakes_on = wakes_on.map_or(NO_DAY, Day::number);
     }
 }
 
-/// What is kept with a loan: see [`Facts`].
+/// The stored form of a loan's [`Facts`].
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct FactsRecord {
@@ -161,7 +163,7 @@ pub(crate) struct FactsRecord {
     is_first_time_borrower: u32,
 }
 
-/// The facts, by the slots of their loans.
+/// The facts, indexed by loan slot.
 pub(crate) type FactsTable = PagedTable<FactsRecord, { per_page::<FactsRecord>() }>;
 
 impl From<Facts> for FactsRecord {
@@ -181,40 +183,40 @@ impl From<FactsRecord> for Facts {
     }
 }
 
-/// Where the fields of an order are, beside those in its record. Numbered for ever.
+/// The storage form of a command whose remaining fields are in the blob store. The form numbers never change.
 pub(crate) const FORM_BLOB: u8 = 0;
-/// The first draw of a loan: all else is in the loan's record, its facts and its agreement.
+/// The first draw of a loan. Its other fields are in the loan's record, facts and agreement.
 pub(crate) const FORM_FIRST_DRAW: u8 = 1;
 /// A repayment from the loan's own account.
 pub(crate) const FORM_REPAYMENT: u8 = 2;
 
-/// An order that was taken, which is an event of its loan.
+/// An accepted command, which is an event of its loan.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct EventRecord {
-    /// The order's id.
+    /// The command's id.
     pub(crate) id: u128,
-    /// When it was taken.
+    /// The time at which the command was accepted.
     pub(crate) timestamp: Timestamp,
-    /// How much; of an order in the blob store, where it begins there.
+    /// The amount or, for a command in the blob store, its position there.
     pub(crate) amount: u64,
     /// The loan's slot.
     pub(crate) loan: u32,
-    /// The slot of the loan's event before it, plus one.
+    /// The slot of the loan's previous event, plus one.
     pub(crate) previous: u32,
-    /// The day it counts from.
+    /// The value date.
     pub(crate) on: i32,
-    /// Which form.
+    /// The storage form.
     pub(crate) form: u8,
-    /// Of a repayment: where the rest goes, if it says so: its place among all choices, plus one.
+    /// For a repayment that specifies how to allocate any excess, the index of that choice plus one.
     pub(crate) in_advance: u8,
-    /// Of a repayment: whether it names the account.
+    /// For a repayment, whether it specifies the account.
     pub(crate) names_account: u8,
-    /// Whether it was taken back.
+    /// Whether the command was reversed.
     pub(crate) is_reversed: u8,
 }
 
 const _: () = assert!(size_of::<EventRecord>() == 48);
 
-/// The orders, as they came.
+/// The accepted commands in order of arrival.
 pub(crate) type EventTable = PagedTable<EventRecord, { per_page::<EventRecord>() }>;

@@ -1,5 +1,5 @@
-//! The loan side as a checkpoint holds it: the register's tables page by page, and beside them, as one run of bytes,
-//! what is few: products with the sums over their loans, and the dates.
+//! The loan state in a checkpoint. The register's tables are stored page by page. The small remainder is one
+//! byte string: the products with the totals over their loans, and the dates.
 
 use super::super::bank_days::BankDays;
 use super::super::control::{Position, Role};
@@ -24,7 +24,7 @@ use std::panic::resume_unwind;
 use std::thread;
 use zerocopy::IntoBytes;
 
-/// How many records each of the register's tables has.
+/// The number of records in each of the register's tables.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct LoanCounts {
     pub(crate) loans: u64,
@@ -33,8 +33,8 @@ pub(crate) struct LoanCounts {
     pub(crate) terms_lines: u64,
 }
 
-/// The register's tables, while they are restored, and what follows from their records: noted as pages come in, which is when they are
-/// in cache and the disk is waited for.
+/// The register's tables during a restore, and the indexes derived from their records. The indexes are built
+/// as pages arrive, while the pages are in cache and the restore is waiting for the disk.
 #[derive(Default)]
 pub(crate) struct LoanTables {
     counts: LoanCounts,
@@ -45,14 +45,14 @@ pub(crate) struct LoanTables {
     events: EventTable,
     event_ids: RestoredIndex,
     highest_event: HighestIds,
-    /// An event that names a loan which is not there, or as its predecessor one that is not before it.
+    /// Whether an event references a missing loan, or a predecessor that does not precede it.
     has_invalid_event: bool,
     pub(crate) orders: BlobStore,
     pub(crate) terms: BlobStore,
 }
 
 impl LoanTables {
-    /// For so many records.
+    /// Creates tables for the given record counts.
     pub(crate) fn of(counts: LoanCounts) -> Self {
         let (ids, event_ids) = (RestoredIndex::of(counts.loans), RestoredIndex::of(counts.events));
         Self { counts, ids, event_ids, ..Self::default() }
@@ -79,7 +79,8 @@ impl LoanTables {
         }
     }
 
-    /// Ends restoring; false where the pages do not hold so many records, or events are astray.
+    /// Finishes the restore. Returns false if the pages do not hold the expected record counts or an event
+    /// has an invalid reference.
     pub(crate) fn finish(&mut self) -> bool {
         let (counts, len) = (self.counts, |count: u64| usize::try_from(count).unwrap_or(usize::MAX));
         self.records.restore_len(len(counts.loans))
@@ -91,7 +92,7 @@ impl LoanTables {
     }
 }
 
-/// Does the same to each of the register's tables.
+/// Applies an expression to each of the register's tables.
 macro_rules! each_table {
     ($register:expr, $table:ident, $number:ident => $what:expr) => {{
         let register = $register;
@@ -129,12 +130,12 @@ impl Register {
         }
     }
 
-    /// Fixes the moment of a checkpoint.
+    /// Freezes the tables at the point in time of a checkpoint.
     pub(crate) fn freeze(&mut self) {
         each_table!(self, table, _number => { table.freeze(); });
     }
 
-    /// Adds pages of the last freeze until there are `pages_max`.
+    /// Appends pages from the last freeze until there are `pages_max`.
     pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
         each_table!(self, table, number => {
             let remaining = pages_max.saturating_sub(pages.len());
@@ -143,7 +144,7 @@ impl Register {
         });
     }
 
-    /// Whether pages of the last freeze are still to be taken.
+    /// Returns whether any pages from the last freeze remain to be taken.
     pub(crate) fn has_frozen(&self) -> bool {
         self.records.has_frozen()
             || self.facts.has_frozen()
@@ -152,7 +153,7 @@ impl Register {
             || self.agreements.blobs.lines.has_frozen()
     }
 
-    /// Hands out the bytes of all tables, in one order for ever.
+    /// Passes the bytes of all tables to a callback, in an order that never changes.
     pub(crate) fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         self.records.iter().for_each(|record| sink(record.as_bytes()));
         self.facts.iter().for_each(|record| sink(record.as_bytes()));
@@ -161,7 +162,7 @@ impl Register {
         self.agreements.blobs.lines.iter().for_each(|line| sink(line.as_bytes()));
     }
 
-    /// The tables of a checkpoint with their indexes made anew, but for the loans that are folded.
+    /// Restores the tables of a checkpoint and rebuilds their indexes. Folded loans are restored separately.
     fn restore(
         tables: LoanTables,
         products: &BTreeMap<u128, ProductVersions>,
@@ -193,19 +194,20 @@ impl Register {
     }
 }
 
-/// What follows from all loans of a register.
+/// The state derived from all loans of a register.
 struct DerivedState {
     borrowers: Borrowers,
-    /// How many borrowers each product has, but for what `further` takes away.
+    /// The number of open loans of each product. Subtracting those in `additional` gives its borrower count.
     open: BTreeMap<u128, u32>,
-    /// Open loans whose borrower had one of the same product before.
+    /// Open loans whose borrower has an earlier open loan of the same product.
     additional: Vec<LoanSlot>,
     /// The loans without a compact state.
     folded: Vec<LoanSlot>,
 }
 
 impl Register {
-    /// What follows from the records; nothing where one has a state that its contract cannot have.
+    /// Derives the state from the records. Returns `None` if a record has a state that its contract does not
+    /// allow.
     fn derive_state(&self, accounts: &Accounts) -> Option<DerivedState> {
         let records = || (0..).zip(self.records.iter());
         let list = || {
@@ -279,7 +281,7 @@ impl Reader<'_> {
 }
 
 impl Loans {
-    /// Products and dates as bytes; none for a book without products.
+    /// Serializes the products and dates. Empty for a book without products.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         if self.products.is_empty() && self.business_date.is_none() {
@@ -314,7 +316,7 @@ impl Loans {
         }
         for (id, product_entry) in &self.products {
             for role in Role::ALL.iter().filter(|role| !product_entry.settled[**role].is_zero()) {
-                // No product has this id: what follows is what a party has settled.
+                // No product has this id. It marks the next entry as an amount that a party has settled.
                 writer.u128(u128::MAX);
                 writer.u128(*id);
                 writer.u8(role.number());
@@ -367,10 +369,10 @@ impl Loans {
         Some(loans)
     }
 
-    /// The loan side of a checkpoint.
+    /// Restores the loan state from a checkpoint.
     ///
     /// # Errors
-    /// In words, where bytes and tables are not those of one book.
+    /// Returns an error message if the bytes and the tables are inconsistent.
     pub(crate) fn restore(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Result<Self, String> {
         Self::assemble(bytes, tables, accounts)
             .ok_or_else(|| "the loans of the checkpoint make no sense".to_owned())
@@ -397,7 +399,7 @@ impl Loans {
         Some(loans)
     }
 
-    /// A folded loan, made anew from its orders.
+    /// Rebuilds a folded loan from its commands.
     fn rebuild_folded(&self, slot: LoanSlot, accounts: &Accounts) -> Option<Loan> {
         let mut loan = self.rebuild_loan(slot, accounts);
         let as_of = self.register.record(slot).as_of();
@@ -407,7 +409,8 @@ impl Loans {
         Some(loan)
     }
 
-    /// Hands out all that the loan side is, as bytes: equal for equal books, on every replica.
+    /// Passes the complete loan state to a callback as bytes. Equal books produce equal bytes on every
+    /// replica.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
         sink(&self.to_bytes());
         self.register.feed(sink);

@@ -1,18 +1,19 @@
-//! Loans of which no principal is owed any more, and something else still is, by either side: charges, interest, what was paid too much.
-//! Their borrower is not through with the bank.
+//! Loans with no outstanding principal on which either party still owes something else: charges, interest or
+//! an overpayment. Their borrower has not yet settled with the bank.
 //!
-//! **Invariant.** Exactly such loans without a compact state are on the list. It follows from the loans: nothing of it is in a checkpoint.
+//! **Invariant.** The list contains exactly those of these loans that have no compact state. It is derived
+//! from the loans and is not stored in checkpoints.
 
 use super::{LoanSlot, Register, customer, to_usize};
 use crate::loan::control::Role;
 use crate::loan::loans::Loan;
 
-/// What the bank and a borrower owe each other beside principal.
+/// The balances other than principal that the bank and a borrower may owe each other.
 const NON_PRINCIPAL_ROLES: [Role; 4] =
     [Role::InterestReceivable, Role::FeeReceivable, Role::PenaltyReceivable, Role::Overpaid];
 
 impl Register {
-    /// Keeps a loan that has no compact state. Its record tells by now what principal is owed.
+    /// Stores a loan that has no compact state. Its record must already show the outstanding principal.
     pub(crate) fn insert_folded(&mut self, slot: LoanSlot, loan: Loan) {
         let owes_principal = !self.records.get(to_usize(slot)).owed().is_zero();
         let borrower = (customer(loan.account_id), slot);
@@ -24,14 +25,14 @@ impl Register {
         self.folded.insert(slot, loan);
     }
 
-    /// A loan has its compact state again.
+    /// Removes the folded form of a loan that has returned to the compact state.
     pub(crate) fn remove_folded(&mut self, slot: LoanSlot) {
         if let Some(loan) = self.folded.remove(&slot) {
             self.unsettled.remove(&(customer(loan.account_id), slot));
         }
     }
 
-    /// Whether a customer has such a loan.
+    /// Returns whether a customer has an unsettled loan.
     pub(crate) fn has_unsettled(&self, customer: u128) -> bool {
         self.unsettled.range((customer, 0)..=(customer, LoanSlot::MAX)).next().is_some()
     }

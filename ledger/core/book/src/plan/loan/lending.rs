@@ -1,4 +1,5 @@
-//! Lines and draws: whether a loan begins or grows, on which terms, and what is paid out.
+//! Planning of credit lines and draws: whether a loan is created or increased, on which terms, and the amount
+//! disbursed.
 
 use super::limits::{Draw, check_amount};
 use super::{CompactLoanTarget, RegisterUpdate, LoanPlan, Planner, Status};
@@ -34,7 +35,7 @@ impl Planner<'_> {
         Ok(LoanPlan::folded(loan, &evaluation, None, None, today))
     }
 
-    /// Whether the terms of a line can be kept, were it drawn in full on the day it is opened.
+    /// Checks that a line's terms would be valid if it were fully drawn on its opening date.
     pub(super) fn check_terms(
         &self,
         operation: &LoanOrder,
@@ -116,13 +117,13 @@ impl Planner<'_> {
         })
     }
 
-    /// The principal of a loan that counts for limits.
+    /// Returns the principal of a loan that counts towards limits.
     pub(super) fn exposure_of(&self, loan_id: LoanId) -> Money {
         let slot = self.loans.register.slot_of(loan_id);
         slot.map_or(Money::ZERO, |slot| self.loans.register.record(slot).owed())
     }
 
-    /// The plan of a loan that begins in the compact state, on terms that were agreed on before.
+    /// Plans a new loan in compact state, on terms that are already stored as an agreement.
     pub(super) fn plan_new_compact(
         &self,
         (opening, account): (&Opening, AccountSlot),
@@ -158,7 +159,7 @@ impl Planner<'_> {
         }))
     }
 
-    /// A further draw may repeat what the loan was made with, but not change it.
+    /// Checks that a further draw does not change the loan's original parameters. It may repeat them.
     pub(super) fn check_further_draw(&self, loan: &Loan, opening: &Opening) -> Result<(), Status> {
         if loan.product_id != opening.product_id {
             return Err(Status::LoanHasDifferentProduct);
@@ -192,12 +193,12 @@ impl Planner<'_> {
     }
 }
 
-/// What reaches the borrower of a draw.
+/// Returns the net amount of a draw that the borrower receives.
 pub(super) fn net_disbursement(loan: &Loan, drawn: Money) -> Money {
     drawn - loan.contract.kept_back(drawn).total()
 }
 
-/// The draws of a loan, in order of arrival.
+/// Returns the amounts of a loan's draws, in order of arrival.
 fn draws_of(loan: &Loan) -> Vec<Money> {
     let amount = |event: &Event| match event.kind {
         EventKind::Disburse { amount } => Some(amount),

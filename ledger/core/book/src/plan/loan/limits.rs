@@ -1,4 +1,5 @@
-//! The limits of a product, at the moment of disbursement: how much, where, until when, to how many and to whom.
+//! Product limits that are checked at disbursement: amount, region, end date, number of borrowers and
+//! exposure per borrower.
 
 use super::Planner;
 use crate::bank_ids::Originator;
@@ -12,28 +13,29 @@ use crate::loan::status::LoanStatus as Status;
 use crate::quantity::AccountId;
 use fen_terms::Day;
 
-/// A draw, as limits look at it.
+/// The properties of a draw that limits apply to.
 pub(super) struct Draw {
     pub(super) on: Day,
-    /// The whole loan with it, or of a line this draw.
+    /// The total loan amount including this draw, or for a credit line the draw alone.
     pub(super) amount: Money,
     pub(super) account_id: AccountId,
     pub(super) region: u32,
-    /// By how much the principal outstanding grows.
+    /// The increase in outstanding principal.
     pub(super) exposure_increase: Money,
     pub(super) exceeds_line: bool,
-    /// How many draws of the loan there are with it.
+    /// The number of draws on the loan, including this one.
     pub(super) count: usize,
 }
 
 impl Planner<'_> {
-    /// Whether the bank itself makes a loan of what is owed to it already: no limit hinders that.
+    /// Returns whether the bank itself is converting an existing debt into a loan. No limit applies to that.
     pub(super) fn converts_existing_debt(&self) -> bool {
         self.initiator == Originator::Bank && self.loans.behaviour >= Behaviour::FIFTH
     }
 
-    /// For a customer who is closed nothing begins anew: he neither owes more nor is paid. What he gave up may still come in. A line is
-    /// opened for whom a loan could be paid out to.
+    /// Rejects new activity for a closed customer, who may neither owe more nor be paid. Recoveries on
+    /// written-off debt are still accepted. A line can be opened only for a customer who could receive a
+    /// disbursement.
     pub(super) fn check_customer(&self, operation: &LoanOrder) -> Result<(), Status> {
         if self.loans.behaviour < Behaviour::FIFTH {
             return Ok(());
@@ -47,7 +49,7 @@ impl Planner<'_> {
             | LoanAction::Chargeback { account_id, .. }
             | LoanAction::Refund { account_id, .. } => *account_id,
             LoanAction::Charge { .. } => AccountId::ZERO,
-            // These have rules of their own, or move nothing.
+            // These actions have their own rules or move no money.
             LoanAction::Disburse(_)
             | LoanAction::Reverse { .. }
             | LoanAction::Waive { .. }
@@ -63,7 +65,7 @@ impl Planner<'_> {
         if is_closed { Err(Status::CustomerMayNotBorrow) } else { Ok(()) }
     }
 
-    /// The limits that hold at the moment of disbursement.
+    /// Checks the limits that apply at disbursement.
     pub(super) fn check_limits(&self, product_id: ProductId, draw: &Draw) -> Result<(), Status> {
         if self.converts_existing_debt() {
             return Ok(());
@@ -114,7 +116,7 @@ impl Planner<'_> {
     }
 }
 
-/// Whether a loan, or a draw of a line, is as large as the product allows.
+/// Checks that the amount of a loan or a draw is within the product's range.
 pub(super) fn check_amount(product: &Product, amount: Money) -> Result<(), Status> {
     if product.amount.is_below(amount) {
         return Err(Status::AmountBelowProductMinimum);

@@ -1,4 +1,5 @@
-//! Whether a loan order can be: the first rule that it breaks, in the order of [`LoanStatus`](Status), or what to post.
+//! Plans a loan operation. The result is the first violated rule, in the order of [`LoanStatus`](Status), or
+//! the postings to make.
 
 mod lending;
 mod limits;
@@ -26,49 +27,49 @@ use fen_terms::Day;
 
 use lending::net_disbursement;
 
-/// What to post for an order, and what to enter.
+/// The postings and register updates for an operation.
 pub(crate) struct LoanPlan {
     /// The product.
     pub(crate) product_id: ProductId,
-    /// What changes in the product's control accounts by the loan's own position.
+    /// The change to the product's control accounts from the loan's own position.
     pub(crate) change: Position,
-    /// By how much the interest that its product's loans have earned unbilled is more.
+    /// The increase in the product's accrued, unbilled interest.
     pub(crate) accrued: Money,
-    /// The outside account and what it is debited (positive) or credited.
+    /// The external account and the amount debited (positive) or credited (negative).
     pub(crate) external: Option<(AccountSlot, Money)>,
-    /// The bank's day, where the order is the first event.
+    /// The business date, which the operation sets if it is the first event.
     pub(crate) today: Day,
-    /// What to enter.
+    /// The register update.
     pub(crate) entry: RegisterUpdate,
 }
 
-/// What to enter for an order.
+/// The register update for an operation.
 #[allow(clippy::large_enum_variant, reason = "the large one is the ordinary one, and lives for one event")]
 pub(crate) enum RegisterUpdate {
-    /// A loan's compact state, which goes on or begins.
+    /// A new or updated compact state.
     CompactState {
         target: CompactLoanTarget,
         compact: CompactState,
         wakes_on: Option<Day>,
-        /// What it earned before it was billed, and what it earns now.
+        /// The loan's unbilled interest before and after the operation.
         unbilled: (Unbilled, Unbilled),
     },
-    /// A loan that was folded.
+    /// A loan that was folded from its events.
     Folded {
-        /// The loan as it will be.
+        /// The loan after the operation.
         loan: Box<Loan>,
-        /// What it will come to.
+        /// The loan's evaluation after the operation.
         evaluation: Box<LoanEvaluation>,
-        /// The event that is taken back, for a reversal.
+        /// The reversed event, if the operation is a reversal.
         reverses: Option<EventId>,
     },
 }
 
-/// Where a loan in the compact state is entered.
+/// The destination of a loan's compact state.
 pub(crate) enum CompactLoanTarget {
-    /// Where it is.
+    /// The slot of an existing loan.
     Existing(LoanSlot),
-    /// It is new: the number of what was agreed, and the borrower's account.
+    /// A new loan, with its agreement index and the borrower's account.
     New { agreement: u32, account: AccountSlot },
 }
 
@@ -87,19 +88,19 @@ impl LoanPlan {
     }
 }
 
-/// The parties to a plan.
+/// The read-only context for planning.
 pub(crate) struct Planner<'a> {
     pub(crate) loans: &'a Loans,
     pub(crate) accounts: &'a Accounts,
-    /// What customers may owe, and which periods are closed.
+    /// Customer debt limits and closed periods.
     pub(crate) purposes: &'a Purposes,
-    /// Who gave the order.
+    /// The initiator of the operation.
     pub(crate) initiator: Originator,
-    /// The order's place in the order of arrival.
+    /// The operation's sequence number in order of arrival.
     pub(crate) sequence: u64,
 }
 
-/// A refusal, or that the order was taken before, when.
+/// A rejection status, with the original timestamp if the operation was already applied.
 pub(crate) type Rejection = (Status, Option<Timestamp>);
 
 impl Planner<'_> {
@@ -149,7 +150,7 @@ impl Planner<'_> {
         if on > today {
             return Err(Status::EffectiveOnMustNotFollowBusinessDate);
         }
-        // What is taken back is booked today; its value date is nobody's choice.
+        // A reversal is booked today, and the client does not choose its value date.
         let is_client_dated = self.initiator == Originator::Client && !matches!(operation.act, LoanAction::Reverse { .. });
         if is_client_dated && self.purposes.closed_through >= Some(on) {
             return Err(Status::PeriodIsClosed);
@@ -178,7 +179,7 @@ impl Planner<'_> {
         }
     }
 
-    /// The product of an opening, if it may lend in general.
+    /// Returns the product for a new loan or draw, if it is open for lending.
     fn lending_product(&self, id: ProductId) -> Result<&Product, Status> {
         let product = self.loans.product(id).ok_or_else(|| {
             let is_blocked = self.loans.blocked_products.contains(&id);
@@ -188,7 +189,7 @@ impl Planner<'_> {
         if is_stopped { Err(Status::ProductStopped) } else { Ok(product) }
     }
 
-    /// Checks an account that money moves to or from.
+    /// Validates an account that will be debited or credited.
     fn check_account(&self, id: AccountId, product: &Product) -> Result<AccountSlot, Status> {
         let slot = self.accounts.slot_of(id).ok_or(Status::AccountNotFound)?;
         self.check_account_in(slot, product)
@@ -288,7 +289,7 @@ impl Planner<'_> {
             | LoanAction::Sell { .. } => None,
         };
         let external = match moved {
-            // The loan's own account needs no look-up.
+            // The loan's own account needs no lookup.
             Some((specified, money)) if specified.is_zero() => {
                 Some((self.check_account_in(self.loans.register.account(slot), product)?, money))
             }
@@ -318,8 +319,8 @@ impl Planner<'_> {
         Ok(LoanPlan::folded(loan, &evaluation, external, None, today))
     }
 
-    /// What a repayment does to a loan in the compact state that stays in it; nothing where it takes
-    /// another: the repayment is backdated, more than is owed, or may settle the loan before its time.
+    /// Plans a repayment on a loan that stays in compact state. Returns `None` if a full fold is needed,
+    /// because the repayment is backdated, exceeds the amount owed, or may settle the loan early.
     fn plan_compact_repayment(
         &self,
         slot: LoanSlot,
@@ -337,7 +338,7 @@ impl Planner<'_> {
             let accepts_overpayment = origination_behaviour >= Behaviour::SECOND;
             return if accepts_overpayment { Ok(None) } else { Err(Status::LoanClosed) };
         }
-        // What settles it is no less than the principal but for interest that was paid.
+        // The payoff amount is at least the principal less the interest already paid.
         let may_settle = amount + run.compact.interest_paid >= run.compact.owed;
         if origination_behaviour >= Behaviour::FIFTH && may_settle && amount > run.due_through(on) {
             return Ok(None);

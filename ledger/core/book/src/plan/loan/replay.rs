@@ -1,11 +1,11 @@
-//! Whether a loan's events still agree with each other once they are read in the order of their days.
+//! Checks that a loan's events are still consistent when replayed in order of effective date.
 //!
-//! An event that is dated back comes before others that were taken already. Each of them was checked against the loan as it stood when it
-//! arrived; this holds them against the loan as it stood on their days. So a write-off dated before a charge-off is refused as a
-//! charge-off after a write-off is.
+//! A backdated event precedes events that were already accepted. Each of those was validated against the
+//! loan's state on arrival, and this module validates them against its state on their effective dates. A
+//! write-off dated before a charge-off is therefore rejected, just like a charge-off after a write-off.
 //!
-//! What does not balance is refused in every version of the rules, as posting it would fail. What did balance was taken by the first
-//! rules, and stays in their logs.
+//! An unbalanced plan is rejected in every behaviour version, because posting it would fail. Earlier versions
+//! accepted any balanced plan, and their logs still contain such events.
 
 use super::{RegisterUpdate, LoanPlan, Planner, Status};
 use crate::behaviour::Behaviour;
@@ -15,7 +15,7 @@ use crate::loan::money::Money;
 use crate::loan::order::{LoanAction, LoanOrder};
 
 impl LoanPlan {
-    /// Whether what is posted to the product's control accounts is what comes from outside.
+    /// Returns whether the postings to the product's control accounts offset the external posting.
     fn is_balanced(&self) -> bool {
         let external = self.external.map_or(Money::ZERO, |(_, money)| money);
         (self.change.sum() + external).is_zero()
@@ -23,7 +23,7 @@ impl LoanPlan {
 }
 
 impl Planner<'_> {
-    /// Refuses a plan whose events contradict each other, or that does not balance.
+    /// Rejects a plan whose events are inconsistent or that does not balance.
     pub(super) fn check_replay(&self, operation: &LoanOrder, plan: &LoanPlan) -> Result<(), Status> {
         let is_balanced = plan.is_balanced();
         let is_reversal = matches!(operation.act, LoanAction::Reverse { .. });
@@ -40,18 +40,19 @@ impl Planner<'_> {
         if is_balanced {
             return Ok(());
         }
-        // Whatever else it is, the event does not fit in where it is dated.
+        // Whatever the cause, the event is not valid at its effective date.
         Err(if is_reversal { Status::EventNotReversible } else { Status::DateOutOfRange })
     }
 
-    /// Whether the events agreed before this order: what older rules took is no reason to refuse all that follows.
+    /// Returns whether the events were consistent before this operation. An inconsistency accepted by an
+    /// older behaviour version must not block all later events.
     fn was_consistent(&self, operation: &LoanOrder, loan: &Loan) -> bool {
         let existing = self.loans.loan(operation.loan_id, self.accounts);
         existing.is_none_or(|existing| existing.events.len() != loan.events.len() && check_consistency(&existing.events).is_ok())
     }
 }
 
-/// What has become of a loan by one of its events.
+/// A loan's lifecycle state after some of its events.
 #[derive(Default)]
 struct ReplayState {
     is_charged_off: bool,
@@ -67,7 +68,7 @@ fn check_consistency(events: &[Event]) -> Result<(), Status> {
 }
 
 impl ReplayState {
-    /// The rules that an event had to keep when it arrived.
+    /// Applies an event, enforcing the rules that it had to satisfy on arrival.
     fn apply(&mut self, kind: &EventKind) -> Result<(), Status> {
         match kind {
             EventKind::Recover { .. } if self.is_written_off => Ok(()),

@@ -1,4 +1,4 @@
-//! Whether a loan, as it stands, can take an event: the rules that look at its state and at what it owes.
+//! Rules that check an event against a loan's current state and outstanding amounts.
 
 use super::{Planner, Status};
 use crate::behaviour::Behaviour;
@@ -11,7 +11,7 @@ use crate::loan::row::Row;
 use fen_terms::Day;
 
 impl Planner<'_> {
-    /// Whether the loan, as it stands, can take the event.
+    /// Checks that the loan can accept the event in its current state.
     pub(super) fn check_state(
         &self,
         loan: &Loan,
@@ -27,7 +27,7 @@ impl Planner<'_> {
         if derecognises && state.draws.iter().any(|draw| draw.on > on) {
             return Err(Status::EventMustNotPrecedeDisbursement);
         }
-        // Money that comes after the last payment was sent all the same: it is owed to who paid it.
+        // A repayment that arrives after the final one is still accepted and is owed back to the payer.
         let accepts_overpayment =
             loan.contract.behaviour >= Behaviour::SECOND && matches!(action, LoanAction::Repay { .. });
         let allowed_when_closed = accepts_overpayment
@@ -58,7 +58,8 @@ impl Planner<'_> {
         check_reschedule(action)
     }
 
-    /// What is given back must have come in by the day on which it is, also where that is dated before other events.
+    /// Checks that a refund or chargeback is covered by payments received up to its effective date, even if
+    /// it is backdated before other events.
     fn check_amounts_as_of(
         &self,
         loan: &Loan,
@@ -87,12 +88,13 @@ impl Planner<'_> {
     }
 }
 
-/// Whether everything was paid on a day already: what comes backdated from before then, came to an open loan.
+/// Returns whether the loan was already fully repaid on a date. An event backdated to before then applies to
+/// an open loan.
 fn was_closed(loan: &Loan, on: Day) -> Result<bool, Status> {
     Ok(LoanLifecycle::fold(&loan.contract, &events_through(loan, on), on)?.is_closed())
 }
 
-/// What had happened to a loan by the end of a day.
+/// Returns a loan's events that took effect on or before a date.
 fn events_through(loan: &Loan, on: Day) -> Vec<Event> {
     loan.events.iter().filter(|event| event.takes_effect_on() <= on).cloned().collect()
 }

@@ -1,12 +1,13 @@
-//! One file of a [`MemoryDisk`](super::MemoryDisk): what was written, and what a crash would leave of it.
+//! One file of a [`MemoryDisk`](super::MemoryDisk): its written data, and the data that would survive a
+//! crash.
 
 use std::collections::BTreeMap;
 use std::io;
 
-/// What a device writes whole.
+/// The unit that a device writes atomically.
 const SECTOR_BYTES: usize = 512;
 
-/// Numbers from a seed, the same on every machine (`SplitMix64`).
+/// A seeded random number generator (`SplitMix64`) with the same output on every machine.
 pub(super) struct SeededRng(u64);
 
 impl SeededRng {
@@ -31,10 +32,10 @@ impl SeededRng {
     }
 }
 
-/// A sector that was written since it was last durable.
+/// A sector that has been written since it was last durable.
 struct Volatile {
     before: [u8; SECTOR_BYTES],
-    /// A sync of it has failed: the next sync does not write it.
+    /// Whether a sync of this sector has failed. Later syncs then skip it.
     sync_failed: bool,
 }
 
@@ -46,7 +47,7 @@ pub(super) struct Content {
 }
 
 impl Content {
-    /// The same bytes, all of them durable.
+    /// Returns a copy in which all bytes are durable.
     pub(super) fn image(&self) -> Self {
         Self { written: self.written.clone(), volatile: BTreeMap::new(), durable_size: self.written.len() }
     }
@@ -79,7 +80,7 @@ impl Content {
         Ok(())
     }
 
-    /// Writes some of the sectors, as the seed says.
+    /// Writes a seeded random subset of the sectors.
     pub(super) fn write_torn(&mut self, buffer: &[u8], offset: u64, rng: &mut SeededRng) -> io::Result<()> {
         for (start, chunk) in sectors(buffer, offset)? {
             if rng.coin() {
@@ -145,7 +146,7 @@ impl Content {
     }
 }
 
-/// The pieces of a write that fall into one sector each, with their offsets.
+/// Splits a write at sector boundaries and returns the chunks with their offsets.
 fn sectors(buffer: &[u8], offset: u64) -> io::Result<Vec<(usize, &[u8])>> {
     let mut start = usize::try_from(offset).map_err(|_| io::ErrorKind::FileTooLarge)?;
     let mut rest = buffer;

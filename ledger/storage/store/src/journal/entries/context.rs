@@ -1,4 +1,5 @@
-//! Where an account's entries are: the segments that can have what is asked for, and the chain of opening balances through them.
+//! Locates an account's entries: the segments that may match the query, and the chain of opening balances
+//! through them.
 
 use super::super::{Journal, JournalError, SealedSnapshot, locate_record};
 use super::EntriesQuery;
@@ -7,30 +8,30 @@ use fen_book::{Balances, RecordNumber, Timestamp};
 use std::ops::Range;
 use std::sync::Arc;
 
-/// So many segments are tried before the chain is asked where the account is.
+/// Number of segments to probe before falling back to the chain.
 pub(super) const PROBES_MAX: u32 = 8;
 
-/// Whether balances are kept along the walk.
+/// Whether balances are tracked during iteration.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Tracking {
     Nothing,
     Balances,
 }
 
-/// A segment with entries of the account, or why it could not be read.
+/// A segment that has entries for the account, or the error from reading it.
 pub(super) type SegmentHit = Result<(SegmentReader, SegmentAccount), JournalError>;
 
-/// What a walk goes over; nothing in it changes on the way.
+/// The immutable context of an iteration.
 pub(super) struct WalkContext<'a> {
     journal: &'a Journal,
     view: Arc<SealedSnapshot>,
     pub(super) query: EntriesQuery,
-    /// The segments that can have what is asked for: the first of them, and the one after the last.
+    /// The half-open range of segments that may match the query.
     pub(super) segments: Range<u32>,
     pub(super) tracking: Tracking,
 }
 
-/// The segments whose records can bear the stamps and numbers asked for.
+/// Returns the segments that may contain the requested timestamps and record numbers.
 fn segments_in_range(view: &SealedSnapshot, query: &EntriesQuery) -> Range<u32> {
     let segment_of = |number| u32::try_from(locate_record(number).0).unwrap_or(u32::MAX);
     let newest = query.newest_chunk.map_or(0, |newest| newest.saturating_add(1));
@@ -64,8 +65,8 @@ impl<'a> WalkContext<'a> {
         Ok(account.map(|account| (SegmentReader::new(segment), account)))
     }
 
-    /// Where the chain is to be taken up: the newest segment asked for that knows the account, or that cannot be
-    /// read.
+    /// Returns the starting point in the chain: the newest requested segment that contains the account or
+    /// cannot be read.
     pub(super) fn chain_start(&self) -> Option<u32> {
         let newest = self.query.newest_chunk?.min(narrow(self.view.segments.len()).checked_sub(1)?);
         let last = self.segments.end.checked_sub(1)?;
@@ -81,15 +82,15 @@ impl<'a> WalkContext<'a> {
         while let Some(number) = cursor.filter(|number| *number > last) {
             cursor = match self.probe(number) {
                 Ok(Some((_, account))) => account.previous,
-                // What hides here is younger than what is asked for.
+                // Anything missed here is newer than the requested range.
                 Ok(None) | Err(_) => number.checked_sub(1),
             };
         }
         cursor
     }
 
-    /// Follows the chain from a segment to the next that knows the account. The segment after it, then what was
-    /// found; `None` at the end of the chain.
+    /// Follows the chain from a segment to the next one that contains the account. Returns the following
+    /// segment number and the result, or `None` at the end of the chain.
     pub(super) fn follow(&self, from: Option<u32>, first: u32) -> Option<(Option<u32>, SegmentHit)> {
         let mut cursor = from;
         while let Some(number) = cursor.filter(|number| *number >= first) {
@@ -102,7 +103,7 @@ impl<'a> WalkContext<'a> {
         None
     }
 
-    /// Gathers the chain's segments down to `first`.
+    /// Collects the chain's segments down to `first`.
     pub(super) fn collect_chain(&self, first: u32) -> Vec<Result<u32, JournalError>> {
         let mut numbers = Vec::new();
         let mut cursor = self.chain_start();
@@ -113,7 +114,7 @@ impl<'a> WalkContext<'a> {
         numbers
     }
 
-    /// Whether a block may hold what is asked for, or, where balances run through it, whether they must.
+    /// Returns whether a block must be read: it may match the query, or the running balances depend on it.
     pub(super) fn is_block_needed(&self, segment: &Segment, block: u8) -> bool {
         let records = u64::from(narrow(BLOCK_RECORDS));
         let first = segment.first().get() + u64::from(block) * records;
@@ -129,7 +130,8 @@ impl<'a> WalkContext<'a> {
             && timestamps.is_none_or(|timestamps| timestamps_overlap(timestamps, min, self.query.filter.timestamp_max))
     }
 
-    /// What the account had after a segment that knows it: what it had before its first entry behind it.
+    /// Returns the account's balances after a segment that contains it. These equal its balances before its
+    /// next entry.
     pub(super) fn closing_of(&self, number: u32) -> Option<Balances> {
         let newest = self.query.newest_chunk?.min(narrow(self.view.segments.len()).checked_sub(1)?);
         for next in (number + 1..=newest).take(wide(PROBES_MAX)) {

@@ -1,4 +1,4 @@
-//! An account's entries in one segment, block by block.
+//! Iterates over an account's entries in one segment, block by block.
 
 use super::super::balance::{post, side_of, undo};
 use super::super::{FoundRecord, JournalError};
@@ -8,30 +8,30 @@ use fen_book::movement::AccountSide;
 use fen_book::{AccountFilter, Balances, RecordNumber, Transfer};
 use std::collections::VecDeque;
 
-/// So many entries of a segment are read ahead, and what else is in the last block.
+/// Number of entries read ahead per segment, plus the rest of the last block.
 const READ_AHEAD_MAX: usize = 1_024;
 
-/// An entry: the transfer, and the account's balances after it where they are kept.
+/// A transfer, with the account's balances after it if they are tracked.
 pub(super) struct Entry {
     pub(super) found: FoundRecord,
     pub(super) balances: Balances,
 }
 
-/// The walk through one segment.
+/// The iteration state for one segment.
 pub(super) struct Visit {
     reader: SegmentReader,
     account: SegmentAccount,
-    /// The blocks still to come, the next one last.
+    /// The remaining blocks. The next one is last.
     blocks: Vec<u8>,
-    /// Oldest first, the balances before the next entry; newest first, after it.
+    /// The running balances: before the next entry when oldest first, and after it when newest first.
     running: Balances,
-    /// What was found and is still to be told.
+    /// Entries that were read but not returned yet.
     pub(super) ready: VecDeque<Result<Entry, JournalError>>,
 }
 
 impl Visit {
-    /// Comes to a segment. Newest first, `standing` is what the account had after it, where that is known, and becomes what it
-    /// had before.
+    /// Starts on a segment. When newest first, `carried_balances` holds the account's balances after the
+    /// segment, if known, and is updated to its balances before it.
     pub(super) fn begin(
         context: &WalkContext<'_>,
         mut reader: SegmentReader,
@@ -54,7 +54,7 @@ impl Visit {
             running = before;
             if let Some((number, error)) = corrupt_block {
                 if let Some(from_end) = balances_from_end(context, &mut reader, &account, next) {
-                    // The damage is named when the walk comes to it.
+                    // The corruption is reported when the iteration reaches it.
                     running = from_end;
                 } else {
                     ready.push_back(Err(error));
@@ -65,12 +65,12 @@ impl Visit {
         Self { reader, account, blocks, running, ready }
     }
 
-    /// Makes ready entries enough for who is to come here soon.
+    /// Buffers entries ahead of the consumer.
     pub(super) fn read_ahead(&mut self, context: &WalkContext<'_>) {
         while self.ready.len() < READ_AHEAD_MAX && self.read_next_block(context) {}
     }
 
-    /// Makes ready the entries of the next block; `false` after the last.
+    /// Buffers the entries of the next block. Returns `false` after the last block.
     pub(super) fn read_next_block(&mut self, context: &WalkContext<'_>) -> bool {
         let Some(number) = self.blocks.pop() else { return false };
         let first =
@@ -110,7 +110,7 @@ impl Visit {
         true
     }
 
-    /// A block cannot be read: the balances beyond it are counted from the other end of the segment.
+    /// Skips an unreadable block. The balances beyond it are calculated from the other end of the segment.
     fn skip_block(&mut self, context: &WalkContext<'_>, number: u8, error: JournalError) {
         self.ready.push_back(Err(error));
         if context.tracking == Tracking::Nothing {
@@ -133,8 +133,8 @@ impl Visit {
     }
 }
 
-/// What the account had before the first record of block `end`, taken back from what it had after the segment; `None` where
-/// that is not known or a block on the way cannot be read.
+/// Returns the account's balances before the first record of block `end`, calculated backwards from its
+/// balances after the segment. Returns `None` if those are unknown or an intervening block cannot be read.
 fn balances_from_end(
     context: &WalkContext<'_>,
     reader: &mut SegmentReader,
@@ -152,11 +152,12 @@ fn balances_from_end(
     Some(balances)
 }
 
-/// The block that broke a count of balances.
+/// The unreadable block that interrupted a balance calculation, if any.
 type CorruptBlock = Option<(u8, JournalError)>;
 
-/// What an account had before the first record of block `end`: its opening, and its entries before; where a block
-/// cannot be read, what it had before that one. Costs one pass over its blocks up to there, at most one segment.
+/// Returns an account's balances before the first record of block `end`, from its opening balance and earlier
+/// entries. If a block cannot be read, returns the balances before that block. Costs one pass over the
+/// account's earlier blocks, within one segment.
 pub(super) fn balances_before(
     reader: &mut SegmentReader,
     account: &SegmentAccount,
@@ -171,7 +172,7 @@ pub(super) fn balances_before(
     (balances, None)
 }
 
-/// Posts an account's entries in the first rows of a block.
+/// Applies an account's entries in the first rows of a block.
 pub(super) fn post_all(
     balances: &mut Balances,
     reader: &mut SegmentReader,
@@ -189,7 +190,7 @@ pub(super) fn post_all(
     Ok(())
 }
 
-/// Whether a row is a transfer that the filter asks for.
+/// Returns whether a row is a transfer that matches the filter.
 fn matches_filter(filter: &AccountFilter, block: &Block, row: usize, side: AccountSide) -> bool {
     let is_side_selected = match side {
         AccountSide::Debit => filter.debits,
@@ -207,7 +208,7 @@ fn matches_filter(filter: &AccountFilter, block: &Block, row: usize, side: Accou
         && (filter.user_data_128 == 0 || block.user_data_128(row) == filter.user_data_128)
 }
 
-/// Whether a row is a transfer, not a mark.
+/// Returns whether a row is a transfer rather than a marker.
 pub(in super::super) fn is_transfer(block: &Block, row: usize) -> bool {
     Transfer { flags: block.flags(row), ..Transfer::default() }.is_transfer()
 }

@@ -1,9 +1,9 @@
-//! One disk call after the other goes wrong while the journal seals, archives and merges.
+//! Injects a fault into each disk call in turn while the journal seals, archives and merges.
 
 use super::*;
 use crate::disk::{InjectedFault, Effect};
 
-/// What follows the call that went wrong.
+/// The event that follows the injected fault.
 #[derive(PartialEq, Eq, Debug)]
 enum AfterFault {
     Continue,
@@ -11,7 +11,7 @@ enum AfterFault {
     CutPower,
 }
 
-/// The same files on a disk of their own, all durable.
+/// Copies the files to a new disk and makes them durable.
 fn copy_of(disk: &MemoryDisk) -> MemoryDisk {
     let (copy, directory) = (MemoryDisk::new(), Path::new(DIRECTORY));
     copy.create_dir(directory).unwrap();
@@ -26,9 +26,9 @@ fn copy_of(disk: &MemoryDisk) -> MemoryDisk {
     copy
 }
 
-/// Acts on a copy of the disk, once for each call that this makes and each way in which that call can go wrong. What
-/// was refused can be done again, at once or after a restart, and is done for good then. `check` is told whether the
-/// journal has answered that it is done.
+/// Runs an operation on a copy of the disk, once for each disk call that it makes and each way that call can
+/// fail. A failed operation must succeed on retry, immediately or after a restart, and must then be durable.
+/// `check` receives whether the journal reported success.
 fn fail_each_disk_call(
     disk: &MemoryDisk,
     operation: impl Fn(&Journal) -> Result<(), JournalError>,
@@ -66,7 +66,7 @@ fn fail_each_disk_call(
     }
 }
 
-/// Chunks of which few records bear an id, so that the index is small.
+/// Returns chunks in which few records have an id, so that the index is small.
 fn sparse_chunks(count: usize) -> Vec<(Chunk, Vec<AccountId>)> {
     let mut bank = Bank::new(3, 2, Ids::Random, 0);
     let mut chunks: Vec<_> = (0..count).map(|_| bank.chunk()).collect();
@@ -100,7 +100,7 @@ fn moving_to_the_archive_loses_nothing() {
     fail_each_disk_call(&world.disk, archive, |disk, journal, succeeded| {
         check_after_crash(journal, &world.chunks, 2);
         if succeeded {
-            // A power cut may bring back what was removed; then it is moved again.
+            // A power cut may restore the removed file, in which case it is moved again.
             journal.archive_segment(0, Timestamp::MAX).unwrap();
             assert_eq!(journal.archive_segment(0, Timestamp::MAX).unwrap(), ArchiveOutcome::AlreadyArchived);
             let names = |directory: &Path| disk.list(directory).unwrap();

@@ -1,9 +1,9 @@
-//! Bytes rot, files vanish, files are not what they seem.
+//! Tests with bit rot, missing files and misplaced files.
 
 use super::*;
 use proptest::prelude::*;
 
-/// A log of a few segments, and its segment files.
+/// Returns a disk with a log of a few segments, and the names of its segment files.
 fn written_log(settled: bool) -> (MemoryDisk, Vec<String>) {
     let disk = MemoryDisk::new();
     let mut opened = open(&disk).unwrap();
@@ -21,7 +21,7 @@ fn path(name: &str) -> std::path::PathBuf {
     Path::new(DIRECTORY).join(name)
 }
 
-/// Everything in a file.
+/// Returns the entire content of a file.
 fn content(disk: &MemoryDisk, name: &str) -> Vec<u8> {
     let file = disk.open(&path(name)).unwrap();
     let mut bytes = vec![0; usize::try_from(file.size().unwrap()).unwrap()];
@@ -29,8 +29,8 @@ fn content(disk: &MemoryDisk, name: &str) -> Vec<u8> {
     bytes
 }
 
-/// Every flipped bit is either where no one looks (padding), or found and named. In no case are wrong bytes shown or
-/// a part of what was settled lost.
+/// Every flipped bit is either in unused padding or is detected and reported. Recovery never returns wrong
+/// bytes or loses settled data.
 #[test]
 fn bit_flips_never_change_recovered_entries() {
     let (disk, names) = written_log(true);
@@ -55,7 +55,7 @@ fn bit_flips_never_change_recovered_entries() {
     }
 }
 
-/// Puts a file back as it was, and removes what opening it has added.
+/// Restores a file's original content, removing anything that opening the log added.
 fn restore(disk: &MemoryDisk, name: &str, bytes: &[u8]) {
     let file = disk.open(&path(name)).unwrap();
     file.write_at(bytes, 0).unwrap();
@@ -76,7 +76,7 @@ fn corrupt_unsettled_batch_is_truncated_and_reported() {
     assert_eq!(opened.recovery.torn.unwrap().offset, position.offset);
 }
 
-/// Batches of one size, so that any of them would fit in the place of any other.
+/// The batches are of equal size, so that any of them fits in the position of any other.
 #[test]
 fn misplaced_batch_is_corruption() {
     let disk = MemoryDisk::new();
@@ -103,7 +103,8 @@ fn misplaced_batch_is_corruption() {
     assert_eq!(open(&disk).unwrap().indexes(), [0, 1, 2, 3]);
 }
 
-/// Two logs of one identity, as when a backup is put back in part: each segment is sound, together they are not.
+/// Mixes two logs with the same identity, as after a partial restore from backup. Each segment is valid on
+/// its own, but they are inconsistent together.
 #[test]
 fn segment_from_a_divergent_log_is_corruption() {
     let log = |bodies: &[usize]| {
@@ -182,15 +183,16 @@ fn reading_one_entry_verifies_it() {
     assert!(matches!(reader.read(beyond), Err(WalError::Disk { .. })));
 }
 
-/// Where the last block with anything in it begins: in a settled log, the mark that proves the last batch.
+/// Returns the offset of the last non-empty block. In a settled log, this is the marker that proves the last
+/// batch complete.
 fn content_end(disk: &MemoryDisk, name: &str) -> usize {
     let bytes = content(disk, name);
     let last = bytes.iter().rposition(|byte| *byte != 0).unwrap();
     last - last % 4096
 }
 
-/// Everything is there. Only where the damage has taken the proof of the last batch together with the batch, the log
-/// looks as if the power had failed in that commit, and ends in it: no log can tell the two apart.
+/// Returns whether all entries were recovered. The last batch may be missing only if the corruption destroyed
+/// it together with its marker, because no log can distinguish that from a power failure during that commit.
 fn is_complete_except_last_batch(opened: &Opened, is_marker_intact: bool) -> bool {
     let seen = frames_only(opened);
     seen == expect(0..30) || (!is_marker_intact && (27..30).any(|end| seen == expect(0..end)))
@@ -199,7 +201,7 @@ fn is_complete_except_last_batch(opened: &Opened, is_marker_intact: bool) -> boo
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(200))]
 
-    /// Arbitrary bytes over a part of a segment: a fault or what was there before, never a panic.
+    /// Arbitrary bytes over part of a segment produce an error or the original entries, and never a panic.
     #[test]
     fn garbage_is_never_accepted(
         segment in 0..3_usize,
@@ -216,7 +218,7 @@ proptest! {
         }
     }
 
-    /// Pieces of the log itself, copied to where they do not belong.
+    /// Copies parts of the log itself to wrong offsets.
     #[test]
     fn misdirected_frames_are_rejected(from in 0..480_usize, to in 0..480_usize, blocks in 1..64_usize) {
         let (disk, names) = written_log(true);

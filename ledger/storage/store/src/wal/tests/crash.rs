@@ -1,17 +1,17 @@
-//! The disk fails, tears, fills up or loses power at every call, one after the other.
+//! Injects a disk failure, torn write, full disk or power loss at every disk call in turn.
 
 use super::*;
 use crate::disk::{Call, InjectedFault, Effect};
 
-/// What a run had answered before it was stopped, and what it had asked for at most.
+/// The number of entries that a run acknowledged before it stopped, and the most that it submitted.
 #[derive(Default)]
 struct Run {
     committed: u64,
     submitted: u64,
 }
 
-/// A life of the log: entries in commits of differing size, now and then all but the last segment released.
-/// Returns at the first fault.
+/// Runs one session of the log: appends entries in commits of varying size, and occasionally releases all but
+/// the newest segments. Returns at the first error.
 fn run_session(disk: &MemoryDisk, run: &mut Run, entries: u64) -> Result<u64, WalError> {
     let mut opened = open(disk)?;
     let first = opened.indexes().first().copied();
@@ -39,7 +39,7 @@ fn run_session(disk: &MemoryDisk, run: &mut Run, entries: u64) -> Result<u64, Wa
             run.committed = index + 1;
         }
         if index % 25 == 24 {
-            // What was released may be gone or still there; the last segment always holds something.
+            // Released segments may or may not still exist. The last segment always has content.
             let segment = opened.wal.segment();
             opened.wal.release(SegmentNumber::new(segment.get() - 1))?;
         }
@@ -47,7 +47,7 @@ fn run_session(disk: &MemoryDisk, run: &mut Run, entries: u64) -> Result<u64, Wa
     Ok(next)
 }
 
-/// How many disk calls a whole life makes.
+/// Returns the number of disk calls in a complete session.
 fn calls_per_session() -> u64 {
     let disk = MemoryDisk::new();
     run_session(&disk, &mut Run::default(), 40).unwrap();
@@ -62,7 +62,7 @@ fn survives_power_failure_at_every_call() {
             let mut run = Run::default();
             disk.fail(InjectedFault { call: None, after, effect: Effect::Halt });
             assert!(run_session(&disk, &mut run, 40).is_err());
-            // Again in the recovery, now and then, and then to the end.
+            // Crash again, sometimes during recovery, and then run to completion.
             for attempt in 0..3 {
                 disk.crash(seed * 31 + attempt);
                 disk.fail(InjectedFault {
@@ -87,14 +87,14 @@ fn survives_process_kill_at_every_call() {
         assert!(run_session(&disk, &mut run, 40).is_err());
         disk.kill();
         run_session(&disk, &mut run, 5).unwrap();
-        // What was read once is durable from then on.
+        // Anything that recovery has read once is durable from then on.
         disk.crash(after);
         run_session(&disk, &mut run, 5).unwrap();
     }
 }
 
-/// After a failed sync the kernel shows what it has not written. A log that goes on from there must not have a hole
-/// once the power goes.
+/// After a failed sync, the kernel returns data that it has not written. A log that continues from there must
+/// not have a gap after a power failure.
 #[test]
 fn data_from_a_failed_sync_is_rewritten() {
     for after in 0..calls_per_session() {
@@ -109,7 +109,7 @@ fn data_from_a_failed_sync_is_rewritten() {
     }
 }
 
-/// A log is made; another life reads it and goes on.
+/// Creates a log in one session, then recovers and extends it in a second.
 fn run_two_sessions(disk: &MemoryDisk, run: &mut Run) -> Result<u64, WalError> {
     run_session(disk, run, 40)?;
     run_session(disk, run, 10)
