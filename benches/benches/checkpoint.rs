@@ -17,7 +17,7 @@ fn checkpoint(criterion: &mut Criterion) {
     group.sample_size(10);
     for step in [1u32, 10] {
         let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
-        let disk = Arc::new(RealDisk::open(dir.path()).expect("the directory is free"));
+        let disk = Arc::new(RealDisk::open(dir.path()).expect("the directory is not locked"));
         let mut store = PageStore::open(disk, Path::new("checkpoint")).expect("a new store");
         let bytes: Vec<u8> = (0..PAGE_BYTES).map(|index| u8::try_from(index % 251).expect("small")).collect();
         let all = |step: usize| (0..PAGES).step_by(step).map(|page| (PageId { table: 1, page }, &bytes[..]));

@@ -25,7 +25,7 @@ fn day_end(criterion: &mut Criterion) {
     let loans: u64 = configured.unwrap_or(1_000_000);
     let before = resident().current;
     let (mut bank, mut next) = (bank_with_loans(loans), *APRIL.start());
-    println!("{loans} borrowers lent to, {} bytes each", (resident().current - before) / loans);
+    println!("{loans} borrowers with loans, {} bytes each", (resident().current - before) / loans);
     let mut close_one_day = || {
         if !APRIL.contains(&next) {
             (bank, next) = (bank_with_loans(loans), *APRIL.start());

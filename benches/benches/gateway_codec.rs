@@ -24,13 +24,13 @@ fn packed(batch: &[Transfer]) -> Vec<u8> {
 }
 
 fn read_typed(request: &[u8]) -> Vec<Transfer> {
-    let request = wire::CreateTransfersRequest::decode(request).expect("it was encoded");
+    let request = wire::CreateTransfersRequest::decode(request).expect("the request was just encoded");
     request.transfers.iter().map(|message| records::transfer(message).expect("a transfer")).collect()
 }
 
 fn read_packed(request: Bytes) -> Vec<Transfer> {
-    let request = wire::PackedBatch::decode(request).expect("it was encoded");
-    records::unpack_transfers(&request.records).expect("whole records")
+    let request = wire::PackedBatch::decode(request).expect("the request was just encoded");
+    records::unpack_transfers(&request.records).expect("complete records")
 }
 
 fn gateway_codec(criterion: &mut Criterion) {
@@ -60,7 +60,7 @@ fn gateway_codec(criterion: &mut Criterion) {
         let results = replies::pack(&reply);
         group.bench_function(BenchmarkId::new("answers, as messages", count), |bencher| {
             bencher.iter(|| {
-                let results = records::unpack_results(&results).expect("whole results");
+                let results = records::unpack_results(&results).expect("complete results");
                 records::transfer_results(&results).encode_to_vec()
             });
         });

@@ -22,14 +22,14 @@ fn id_index(criterion: &mut Criterion) {
         let absent: Vec<TransferId> = batch.iter().map(|transfer| transfer.id).collect();
         group.throughput(Throughput::Elements(EVENTS_MAX as u64));
         group.bench_function(format!("a batch of absent {}-ids", ids.name()), |bencher| {
-            bencher.iter(|| journal.find_transfers(&absent).expect("an answer"));
+            bencher.iter(|| journal.find_transfers(&absent).expect("the lookup succeeds"));
         });
         let present: Vec<TransferId> = (0..64u64)
             .map(|number| journal.record(RecordNumber::new(number * 40_000)).expect("a record").id)
             .collect();
         group.throughput(Throughput::Elements(present.len() as u64));
         group.bench_function(format!("64 present {}-ids", ids.name()), |bencher| {
-            bencher.iter(|| journal.find_transfers(&present).expect("an answer"));
+            bencher.iter(|| journal.find_transfers(&present).expect("the lookup succeeds"));
         });
     }
     group.finish();

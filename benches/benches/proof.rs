@@ -23,7 +23,7 @@ impl Subtrees for SealedSegments<'_> {
     type Fault = fen_store::journal::JournalError;
 
     fn whole(&mut self, level: u32, index: u64) -> Result<TreeHash, Self::Fault> {
-        let number = |index: u64| u32::try_from(index).expect("a few segments");
+        let number = |index: u64| u32::try_from(index).expect("the segment number fits in u32");
         if level > CHUNK_LEVEL {
             let left = self.whole(level - 1, 2 * index)?;
             return Ok(TreeHash::node(&left, &self.whole(level - 1, 2 * index + 1)?));
@@ -33,7 +33,7 @@ impl Subtrees for SealedSegments<'_> {
         }
         let levels_below = CHUNK_LEVEL - level;
         let tree = self.0.record_tree(number(index >> levels_below))?;
-        Ok(tree.whole(level, index & ((1 << levels_below) - 1)).expect("a whole tree"))
+        Ok(tree.whole(level, index & ((1 << levels_below) - 1)).expect("the subtree is complete"))
     }
 }
 
@@ -48,20 +48,20 @@ fn proof(criterion: &mut Criterion) {
     let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
     let journal = fen_benches::journal(dir.path(), 4, 10_000, IdScheme::Time);
     group.bench_function("records of a segment, read, checked and hashed", |bencher| {
-        bencher.iter(|| journal.record_tree(1).expect("a sound segment").root());
+        bencher.iter(|| journal.record_tree(1).expect("the segment is intact").root());
     });
     group.finish();
     let mut group = criterion.benchmark_group("proof");
     let size = 4 * CHUNK_RECORDS as u64;
-    let head = TreeHead { size, root: root(&mut SealedSegments(&journal), size).expect("sound segments") };
+    let head = TreeHead { size, root: root(&mut SealedSegments(&journal), size).expect("the segments are intact") };
     let (index, leaf) =
         (70_000, TreeHash::leaf(journal.record(RecordNumber::new(70_000)).expect("sealed").as_bytes()));
     group.bench_function("root of 4 segments whose roots are kept", |bencher| {
-        bencher.iter(|| root(&mut SealedSegments(&journal), size).expect("sound segments"));
+        bencher.iter(|| root(&mut SealedSegments(&journal), size).expect("the segments are intact"));
     });
-    let path = inclusion(&mut SealedSegments(&journal), index, size).expect("sound segments");
+    let path = inclusion(&mut SealedSegments(&journal), index, size).expect("the segments are intact");
     group.bench_function("a stranger's check of a path", |bencher| {
-        bencher.iter(|| check_inclusion(&leaf, index, size, &path, &head.root).expect("it holds"));
+        bencher.iter(|| check_inclusion(&leaf, index, size, &path, &head.root).expect("the inclusion proof is valid"));
     });
     let key = SigningKey::from_seed("bench.example", [7; 32]).expect("a name");
     let digest = Digest {
@@ -76,7 +76,7 @@ fn proof(criterion: &mut Criterion) {
     group.bench_function("signing a digest", |bencher| bencher.iter(|| digest.sign(&key)));
     let note = digest.sign(&key);
     group.bench_function("a stranger's check of a digest", |bencher| {
-        bencher.iter(|| Digest::open(&note, key.public()).expect("it holds"));
+        bencher.iter(|| Digest::open(&note, key.public()).expect("the signature is valid"));
     });
     group.finish();
 }

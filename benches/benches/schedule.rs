@@ -39,7 +39,7 @@ fn product(amortisation: Amortisation, rate: Rate, accrual: Accrual, periods: u1
 /// Returns the k-th loan's principal (500 to 300,000 yuan) and disbursement date (within four years).
 fn loan(k: u32) -> (Money, Day) {
     let principal = 50_000 + u128::from(k) * 7_919 % 29_950_000;
-    let day = 20_454 + i32::try_from(k * 31 % 1_461).expect("a few years");
+    let day = 20_454 + i32::try_from(k * 31 % 1_461).expect("the day offset fits in i32");
     (Money::new(principal), Day::from_number(day).expect("a day"))
 }
 
@@ -68,7 +68,7 @@ fn schedules(criterion: &mut Criterion) {
             let (principal, disbursed_on) = loan(k);
             Terms { principal, disbursed_on, ..terms.clone() }
         };
-        let plain = Plain::of(&terms).expect("these terms have a plain way");
+        let plain = Plain::of(&terms).expect("these terms qualify for the plain fast path");
         let mut rows = [Instalment::EMPTY; 96];
         group.bench_function(BenchmarkId::new("plain", name), |bencher| {
             bencher.iter(cycle_loans(|k| {

@@ -21,7 +21,7 @@ fn seal(criterion: &mut Criterion) {
         for ids in [IdScheme::Time, IdScheme::Random] {
             let FullChunk { chunk, account_ids } = full_chunks(1, accounts, ids).remove(0);
             let bytes = encode(&chunk, &account_ids).len();
-            println!("{accounts} accounts, {} ids: {} bytes a transfer", ids.name(), bytes / CHUNK_RECORDS);
+            println!("{accounts} accounts, {} ids: {} bytes per transfer", ids.name(), bytes / CHUNK_RECORDS);
             group.bench_function(
                 BenchmarkId::new(format!("encode {}-ids", ids.name()), accounts),
                 |bencher| {
@@ -31,8 +31,8 @@ fn seal(criterion: &mut Criterion) {
             group.bench_function(BenchmarkId::new(format!("seal {}-ids", ids.name()), accounts), |bencher| {
                 let new_journal = || {
                     let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
-                    let disk = Arc::new(RealDisk::open(dir.path()).expect("the directory is free"));
-                    (Journal::open(disk, Path::new("journal")).expect("a new journal"), dir)
+                    let disk = Arc::new(RealDisk::open(dir.path()).expect("the directory is not locked"));
+                    (Journal::open(disk, Path::new("journal")).expect("failed to create the journal"), dir)
                 };
                 bencher.iter_batched(
                     new_journal,

@@ -34,11 +34,11 @@ fn wal(criterion: &mut Criterion) {
     group.sample_size(20);
     for (bytes, entries_per_commit) in [(128, 1), (128, 8), (128, 64), (8_189 * 128, 1), (8_189 * 128, 4)] {
         let dir = fen_benches::temp_dir(env!("CARGO_TARGET_TMPDIR"));
-        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(dir.path()).expect("the directory is free"));
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(dir.path()).expect("the directory is not locked"));
         let options = WalOptions::new(1);
         let (mut wal, _) =
             Wal::open(disk, Path::new("log"), &options, SegmentNumber::FIRST, &mut |_, _| Ok(()))
-                .expect("a new log");
+                .expect("failed to create the log");
         let (body, mut index) = (vec![7u8; bytes], 0);
         group.throughput(Throughput::Bytes(bytes as u64 * entries_per_commit));
         group.bench_function(BenchmarkId::new(format!("{bytes} bytes"), entries_per_commit), |bencher| {

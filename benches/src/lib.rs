@@ -71,8 +71,8 @@ pub fn full_chunks(count: usize, accounts: u64, ids: IdScheme) -> Vec<FullChunk>
 
 /// Creates a journal of the first `count` chunks on disk under `directory`.
 pub fn journal(directory: &Path, count: usize, accounts: u64, ids: IdScheme) -> Journal {
-    let disk = Arc::new(RealDisk::open(directory).expect("the directory is free"));
-    let journal = Journal::open(disk, Path::new("journal")).expect("a new journal");
+    let disk = Arc::new(RealDisk::open(directory).expect("the directory is not locked"));
+    let journal = Journal::open(disk, Path::new("journal")).expect("failed to create the journal");
     for full in full_chunks(count, accounts, ids) {
         journal.seal(&full.chunk, &full.account_ids).expect("sealed");
         while journal.merge_once(u32::MAX).expect("merged") {}
@@ -85,5 +85,5 @@ pub fn temp_dir(parent: &str) -> TempDir {
     tempfile::Builder::new()
         .prefix("fen-bench-")
         .tempdir_in(parent)
-        .expect("the build directory can be written")
+        .expect("the build directory is writable")
 }

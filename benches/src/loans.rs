@@ -38,8 +38,8 @@ pub struct Bank {
 
 /// Returns the date that is a given number of days after 1 March 2026.
 pub fn date(days_after_march_1: u64) -> BusinessDate {
-    let first = Day::from_ymd(2026, 3, 1).expect("the first of March is a day");
-    let day = first.plus_days(i64::try_from(days_after_march_1).expect("a few days")).expect("a day of that year");
+    let first = Day::from_ymd(2026, 3, 1).expect("1 March 2026 is a valid date");
+    let day = first.plus_days(i64::try_from(days_after_march_1).expect("the day offset fits in i64")).expect("the date is in range");
     BusinessDate::new(day.number())
 }
 
@@ -56,7 +56,7 @@ fn principal(number: u64) -> u64 {
 }
 
 fn periods(number: u64) -> u16 {
-    [5, 10, 20][usize::try_from(pseudo_random(number ^ 0xff, 3)).expect("one of three")]
+    [5, 10, 20][usize::try_from(pseudo_random(number ^ 0xff, 3)).expect("the index is below three")]
 }
 
 impl Bank {
@@ -77,7 +77,7 @@ impl Bank {
             Product { id: PRODUCT, ledger: YUAN, terms, penalty_multiple, collects: auto_debit, ..Product::default() };
         let LoanReply::Product(outcome) = bank.loans(&LoanCommand::PutProduct(Box::new(product)).encode())
         else {
-            panic!("a product is answered as one")
+            panic!("expected a Product reply")
         };
         assert_eq!(outcome.status, ProductStatus::Created);
         bank
@@ -96,15 +96,15 @@ impl Bank {
     /// Executes a loan command.
     pub fn loans(&mut self, body: &[u8]) -> LoanReply {
         let Reply::Loans(reply) = self.apply(&Command::Loans(body)) else {
-            panic!("a loan command is answered as one")
+            panic!("expected a Loans reply")
         };
         reply
     }
 
     /// Executes loan operations, all of which must succeed.
     pub fn execute_all(&mut self, body: &[u8]) {
-        let LoanReply::Orders(outcomes) = self.loans(body) else { panic!("orders are answered as such") };
-        assert!(outcomes.iter().all(|outcome| outcome.status == LoanStatus::Created), "all are granted");
+        let LoanReply::Orders(outcomes) = self.loans(body) else { panic!("expected an Orders reply") };
+        assert!(outcomes.iter().all(|outcome| outcome.status == LoanStatus::Created), "all loan operations must succeed");
     }
 
     /// Opens the borrowers' accounts.
@@ -140,7 +140,7 @@ impl Bank {
     /// Encodes a command that disburses the borrowers' loans.
     pub fn disbursement(&mut self, numbers: impl Iterator<Item = u64>, effective_date: BusinessDate) -> Vec<u8> {
         self.command(numbers, effective_date, |number| {
-            let rate = Percent::new(2 + pseudo_random(number ^ 0xffff, 4), 100).expect("hundredths of a per cent");
+            let rate = Percent::new(2 + pseudo_random(number ^ 0xffff, 4), 100).expect("the rate is a valid percentage");
             LoanAction::Disburse(Box::new(Opening {
                 product_id: PRODUCT,
                 account_id: AccountId::new(customer(number) | 1),
@@ -181,7 +181,7 @@ impl Bank {
         }
         for batch in spent.chunks(EVENTS_MAX) {
             let Reply::Transfers(outcomes) = self.apply(&Command::CreateTransfers(batch)) else {
-                panic!("transfers are answered as such")
+                panic!("expected a Transfers reply")
             };
             assert!(outcomes.iter().all(|outcome| outcome.status == CreateTransferStatus::Created));
         }
@@ -194,7 +194,7 @@ impl Bank {
         loop {
             let LoanReply::DayEnd(DayEndReply { outcome, is_done, loans: touched, .. }) = self.loans(&body)
             else {
-                panic!("a day-end is answered as one")
+                panic!("expected a DayEnd reply")
             };
             assert_eq!(outcome.status, LoanStatus::Created);
             loans += u64::from(touched);
@@ -213,7 +213,7 @@ impl Bank {
                 self.close(date(day - 1));
             }
             let mut numbers = (day..borrowers).step_by(30).peekable();
-            let batch_size = usize::try_from(ORDERS).expect("a command's orders are few");
+            let batch_size = usize::try_from(ORDERS).expect("the command size fits in usize");
             while numbers.peek().is_some() {
                 let batch: Vec<u64> = numbers.by_ref().take(batch_size).collect();
                 let body = self.disbursement(batch.iter().copied(), date(day));

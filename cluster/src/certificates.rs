@@ -98,7 +98,8 @@ impl CaDirectory {
             (&security.authority, &security.certificate, &security.key)
         else {
             return Err(CertificateError::Rejected(format!(
-                "node {} speaks plaintext: name authority, certificate and key under [security] in its configuration",
+                "node {} is configured for plaintext: set authority, certificate and key under \
+                 [security] in its configuration",
                 config.node
             )));
         };
@@ -144,7 +145,7 @@ impl CaDirectory {
     pub fn issue_client(&self, name: &str, dir: &Path, days: u16) -> Result<(), CertificateError> {
         let is_allowed = |character: char| character.is_ascii_alphanumeric() || character == '-';
         if name.is_empty() || name.len() > 60 || !name.chars().all(is_allowed) {
-            let reason = format!("'{name}': a client's name has up to 60 letters, digits and '-'");
+            let reason = format!("'{name}': a client name must be 1 to 60 letters, digits or '-'");
             return Err(CertificateError::Rejected(reason));
         }
         fs::create_dir_all(dir).map_err(file_error(dir))?;
@@ -171,11 +172,11 @@ impl CaDirectory {
         days: u16,
     ) -> Result<(), CertificateError> {
         if principal.kind() == PrincipalKind::Node {
-            let reason = format!("{principal}: nodes get their certificates by `fen cluster issue`");
+            let reason = format!("{principal}: node certificates are issued with `fen cluster issue`");
             return Err(CertificateError::Rejected(reason));
         }
         if !(1..=PRINCIPAL_DAYS_MAX).contains(&days) {
-            let reason = format!("{days} days: 1 to {PRINCIPAL_DAYS_MAX} are possible");
+            let reason = format!("{days} days: validity must be 1 to {PRINCIPAL_DAYS_MAX} days");
             return Err(CertificateError::Rejected(reason));
         }
         let generated = request.is_none().then(|| fen_access::issue::request(principal)).transpose();
@@ -308,7 +309,7 @@ mod tests {
             fen_net::certificate_names(&pem.certificate),
             ["node-1.fen", "nodes.fen", "node-1.bank.example", "localhost"],
         );
-        assert_eq!(pem.authority, authority.authority.certificate(), "the node trusts who issued it");
+        assert_eq!(pem.authority, authority.authority.certificate(), "the node trusts its issuer");
         let days =
             (certificate_expiry(&pem.certificate).unwrap() - jiff::Timestamp::now().as_second()) / 86_400;
         assert!((89..=90).contains(&days), "{days}");
@@ -327,8 +328,8 @@ mod tests {
         let issued = fs::read_to_string(out.join("client.pem")).unwrap();
         let (_, pem) = x509_parser::pem::parse_x509_pem(issued.as_bytes()).unwrap();
         let principal = Principal::from_certificate(&pem.contents).unwrap();
-        assert_eq!(principal, Some(teller.clone()), "whom the authority means, and not whom the request does");
-        assert!(!out.join("client.key").exists(), "who made the request has the key");
+        assert_eq!(principal, Some(teller.clone()), "the CA determines the principal, not the signing request");
+        assert!(!out.join("client.key").exists(), "the key stays with the requester");
         authority.issue_principal(&teller, None, &out, 90).unwrap();
         assert!(out.join("client.key").exists());
         let error = authority.issue_principal(&teller, Some("no request"), &out, 90).unwrap_err().to_string();

@@ -349,7 +349,7 @@ impl Config {
     fn check(&self) -> Result<(), String> {
         self.cluster_id()?;
         if self.node == 0 {
-            return Err("node: 0 is not a node; count from 1".to_owned());
+            return Err("node: 0 is not a valid node id; ids start at 1".to_owned());
         }
         if self.watch_address.is_some_and(|address| !address.ip().is_loopback()) {
             return Err("watch_address: allowed on loopback addresses only".to_owned());
@@ -358,21 +358,22 @@ impl Config {
             return Err("clients.console_address: allowed on loopback addresses only".to_owned());
         }
         if !(4..=4_096).contains(&self.limits.segment_mb) {
-            return Err(format!("limits.segment_mb: {}; 4 to 4096 are possible", self.limits.segment_mb));
+            return Err(format!("limits.segment_mb: {} is out of range; it must be 4 to 4096", self.limits.segment_mb));
         }
         if !(1..=AUDIT_GB_MAX).contains(&self.audit.kept_gb) {
-            return Err(format!("audit.kept_gb: {}; 1 to {AUDIT_GB_MAX} are possible", self.audit.kept_gb));
+            return Err(format!("audit.kept_gb: {} is out of range; it must be 1 to {AUDIT_GB_MAX}", self.audit.kept_gb));
         }
         let clients = &self.clients;
         if clients.connections_max == 0 || clients.unfinished_mb < REQUEST_MB_MAX || clients.request_seconds == 0
         {
             return Err(format!(
-                "clients: connections_max and request_seconds are at least 1, unfinished_mb {REQUEST_MB_MAX}, the longest request"
+                "clients: connections_max and request_seconds must be at least 1, and unfinished_mb \
+                 at least {REQUEST_MB_MAX}, the maximum request size"
             ));
         }
         self.check_advertised()?;
         if self.archive.as_ref().is_some_and(|archive| !(1..=60).contains(&archive.every_seconds)) {
-            return Err("archive.every_seconds: 1 to 60 are possible".to_owned());
+            return Err("archive.every_seconds: must be 1 to 60".to_owned());
         }
         let security = &self.security;
         let files = [&security.authority, &security.certificate, &security.key];
@@ -388,7 +389,7 @@ impl Config {
             }
             (false, 3) => Ok(()),
             (true, _) => Err("security: either plaintext or certificates, not both".to_owned()),
-            (false, _) => Err("security: authority, certificate and key are needed, all three".to_owned()),
+            (false, _) => Err("security: all three of authority, certificate and key are required".to_owned()),
         }
     }
 
@@ -413,7 +414,8 @@ impl Config {
         let reachable_address = |advertised: &Option<String>, listen_address: SocketAddr, key: &str| match advertised {
             Some(address) => Ok(address.clone()),
             None if listen_address.ip().is_unspecified() => Err(format!(
-                "{key}_address: {listen_address} is all addresses of the machine; say in advertise.{key} at which one others reach it"
+                "{key}_address: {listen_address} is a wildcard address; set advertise.{key} to the \
+                 address at which others reach this node"
             )),
             None => Ok(listen_address.to_string()),
         };
@@ -572,7 +574,7 @@ mod tests {
         assert!(error_for("plaintext = true", "plaintext = false").contains("all three"));
         assert!(error_for("node = 1", "node = 1\nwatch_address = \"10.0.0.1:3\"").contains("watch_address"));
         let with_retention = |kept_gb: u32| read(&format!("{VALID}[audit]\nkept_gb = {kept_gb}\n"));
-        assert_eq!(with_retention(22).unwrap().audit.limits().files, 352, "of 64 MiB each");
+        assert_eq!(with_retention(22).unwrap().audit.limits().files, 352, "files of 64 MiB each");
         assert!(with_retention(0).unwrap_err().contains("audit.kept_gb"));
         let archived = format!("{VALID}[archive]\ndirectory = \"log\"\n");
         let archive = read(&archived).unwrap().archive.unwrap();

@@ -71,7 +71,7 @@ impl Packer {
 
     /// Adds a command, which must fit.
     pub fn add(&mut self, command: &PackedCommand) {
-        assert!(self.fits(command.body.len()), "an entry batch keeps to its size");
+        assert!(self.fits(command.body.len()), "command exceeds the size limit of the entry batch");
         let length = u32::try_from(command.body.len()).expect("an entry batch is shorter than 4 GiB");
         self.bytes.put_u16_le(command.kind);
         self.bytes.put_u16_le(0);
@@ -148,37 +148,37 @@ pub fn is_idle(entry_batch: &[u8]) -> bool {
 /// Decodes the commands of an entry batch. The error describes why the bytes are invalid.
 pub fn unpack(mut entry_batch: Bytes) -> Result<Vec<PackedCommand>, String> {
     if entry_batch.len() < HEADER_BYTES {
-        return Err("an entry batch without a head".to_owned());
+        return Err("entry batch has no header".to_owned());
     }
     let (version, count) = (entry_batch.get_u16_le(), entry_batch.get_u16_le());
     entry_batch.advance(HEADER_BYTES - 4);
     if ![VERSION, FOLLOWED].contains(&version) {
-        return Err(format!("an entry batch of version {version}; this release knows {FOLLOWED_ENDS}"));
+        return Err(format!("entry batch has version {version}; this release supports up to {FOLLOWED_ENDS}"));
     }
     let mut commands = Vec::with_capacity(usize::from(count).min(COMMANDS_MAX));
     for _command in 0..count {
         if entry_batch.len() < HEADER_BYTES {
-            return Err("an entry batch that ends within a command's head".to_owned());
+            return Err("entry batch is truncated in a command header".to_owned());
         }
         let kind = entry_batch.get_u16_le();
         entry_batch.advance(2);
         let length = usize::try_from(entry_batch.get_u32_le()).unwrap_or(usize::MAX);
         entry_batch.advance(8);
         let padded_length = length.checked_next_multiple_of(HEADER_BYTES).filter(|padded_length| *padded_length <= entry_batch.len());
-        let padded_length = padded_length.ok_or("an entry batch that ends within a command's body")?;
+        let padded_length = padded_length.ok_or("entry batch is truncated in a command body")?;
         let body = entry_batch.split_to(padded_length).slice(..length);
         commands.push(PackedCommand { kind, body });
     }
     if entry_batch.is_empty() {
         Ok(commands)
     } else {
-        Err("an entry batch with more bytes than commands".to_owned())
+        Err("entry batch has trailing bytes after its last command".to_owned())
     }
 }
 
 /// Appends one command's response to the responses of an entry batch.
 pub fn add_response(responses: &mut BytesMut, response: &[u8]) {
-    responses.put_u32_le(u32::try_from(response.len()).expect("an answer is shorter than 4 GiB"));
+    responses.put_u32_le(u32::try_from(response.len()).expect("a response is shorter than 4 GiB"));
     responses.put_slice(response);
 }
 
@@ -215,7 +215,7 @@ mod tests {
         let entry_batch = packer.finish();
         assert_eq!(unpack(entry_batch.clone()).unwrap(), commands);
         for cut in 0..entry_batch.len() {
-            assert!(unpack(entry_batch.slice(..cut)).is_err(), "cut at {cut}");
+            assert!(unpack(entry_batch.slice(..cut)).is_err(), "truncated at {cut}");
         }
         let mut extended = BytesMut::from(&entry_batch[..]);
         extended.put_u8(0);

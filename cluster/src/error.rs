@@ -13,7 +13,7 @@ pub enum ServeError {
     #[error("another node leads this shard")]
     NotLeader(Option<NodeId>),
     /// The node's queue is full. The request was not executed.
-    #[error("busy: ask again in a moment")]
+    #[error("node is overloaded: retry shortly")]
     Busy,
     /// A disk is full. The request was not executed, and writes fail until space is freed. Reads continue.
     #[error("{0}")]

@@ -192,12 +192,13 @@ impl Gateway {
 /// bootstrap a second cluster.
 fn not_bootstrapped() -> ServeError {
     let message =
-        "this node knows of no cluster: fen cluster status says whether it is to be founded, or replaced";
+        "this node does not belong to a cluster: run fen cluster status to see whether to bootstrap \
+         the cluster or replace the node";
     ServeError::Unavailable(message.to_owned())
 }
 
 fn malformed_response() -> ServeError {
-    ServeError::Unavailable("a shard's answer cannot be read".to_owned())
+    ServeError::Unavailable("cannot decode a shard's response".to_owned())
 }
 
 fn status(error: ServeError) -> Status {
@@ -208,7 +209,7 @@ fn status(error: ServeError) -> Status {
         ServeError::DiskFull(reason) => Status::failed_precondition(reason),
         ServeError::Busy => {
             let mut status = Status::resource_exhausted(error.to_string());
-            let retry = RETRY_MS.to_string().parse().expect("digits are metadata");
+            let retry = RETRY_MS.to_string().parse().expect("digits are a valid metadata value");
             status.metadata_mut().insert(RETRY_KEY, retry);
             status
         }

@@ -40,10 +40,11 @@ const WORKER_THREADS_VARIABLE: &str = "TOKIO_WORKER_THREADS";
 #[derive(Debug, Error)]
 pub enum LocalError {
     /// The directory was set up for a different layout.
-    #[error("{0} holds another number of nodes; name the same number as before, or another folder")]
+    #[error("{0} was set up for a different number of nodes; specify the same number as before, or another \
+         directory")]
     LayoutMismatch(String),
     /// The directory was set up with certificates but plaintext was requested, or vice versa.
-    #[error("{directory} was set up {advice}, or name another folder")]
+    #[error("{directory} was set up {advice}, or specify another directory")]
     SecurityMismatch {
         /// The directory.
         directory: String,
@@ -195,7 +196,7 @@ impl Layout {
     fn address(self, index: u16, port_offset: u16) -> Result<SocketAddr, String> {
         let offset = port_offset + index;
         let port =
-            self.port.checked_add(offset).ok_or_else(|| format!("no port {offset} above {}", self.port))?;
+            self.port.checked_add(offset).ok_or_else(|| format!("port {} plus offset {offset} is out of range", self.port))?;
         Ok(SocketAddr::from((self.host(index), port)))
     }
 }
@@ -387,7 +388,7 @@ impl LocalCluster {
         let sent = sent.and_then(|process| rustix::process::kill_process(process, signal));
         let io_error = |error| LocalError::Io {
             path: node.file.display().to_string(),
-            reason: format!("its process cannot be signalled: {error}"),
+            reason: format!("cannot signal the node's process: {error}"),
         };
         sent.map_err(io_error)
     }
@@ -524,7 +525,7 @@ mod tests {
         let files = layout.files(directory.path()).unwrap();
         let first = std::fs::read_to_string(&files[2]).unwrap();
         assert_eq!(layout.files(directory.path()).unwrap(), files);
-        assert_eq!(std::fs::read_to_string(&files[2]).unwrap(), first, "what is there stays");
+        assert_eq!(std::fs::read_to_string(&files[2]).unwrap(), first, "existing files are unchanged");
         let config = Config::read(&files[2]).unwrap();
         assert_eq!((config.node, config.client_address.port(), config.peer_address.port()), (3, 7003, 7103));
         let more = Layout { nodes: 5, ..layout };

@@ -100,7 +100,7 @@ mod tests {
             assert!(next > last && next <= 2 * HOUR + 3_601, "{next} at {now}");
             last = next;
         }
-        assert_eq!(times.next(2 * HOUR + 5_000), 2 * HOUR + 5_000, "from then on it is real time");
+        assert_eq!(times.next(2 * HOUR + 5_000), 2 * HOUR + 5_000, "log time follows real time again");
     }
 
     #[test]

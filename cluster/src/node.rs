@@ -157,16 +157,16 @@ impl NodeContext {
         let reject = |reason: String| Err(ServeError::Rejected(reason));
         if !request.nodes.iter().any(|node| node.id == self.node.0) {
             return reject(format!(
-                "the nodes that are named do not include {}, which was asked to found the cluster: name it too",
+                "the node list does not include node {}, which received the bootstrap request: add it",
                 self.node
             ));
         }
         if request.shards == 0 || request.shards > SHARDS_MAX {
-            return reject(format!("shards: 1 to {SHARDS_MAX}"));
+            return reject(format!("shards must be 1 to {SHARDS_MAX}"));
         }
         if request.replicas != 0 && !SUPPORTED_REPLICA_COUNTS.contains(&request.replicas) {
             return reject(
-                "replicas: 3, or 5 where each shard is to outlive the loss of two nodes".to_owned(),
+                "replicas must be 3, or 5 for each shard to survive the loss of two nodes".to_owned(),
             );
         }
         // Earlier releases assume three replicas and cannot read any other count.
@@ -177,7 +177,7 @@ impl NodeContext {
             .map(|node| (NodeId(node.id), Peer { address: node.peer_address.clone() }))
             .collect();
         if members.len() != request.nodes.len() {
-            return reject("a node is named twice".to_owned());
+            return reject("a node is listed twice".to_owned());
         }
         let current = self.router.directory();
         if !current.is_initialised() && !self.router.rejections_by_peers().is_empty() {
@@ -185,7 +185,7 @@ impl NodeContext {
         }
         if current.standby.is_some() {
             return reject(
-                "this site is a standby: it was founded by fen cluster follow, and needs no init".to_owned(),
+                "this site is a standby: fen cluster follow initialised it, so it needs no init".to_owned(),
             );
         }
         if current.is_initialised() {
@@ -193,7 +193,8 @@ impl NodeContext {
             let is_same_cluster = request.nodes.iter().all(|node| current.node(NodeId(node.id)).is_some())
                 && usize::try_from(request.shards).is_ok_and(|requested| requested <= shards);
             let reason = format!(
-                "the cluster has been founded before, with {} nodes and {shards} shards: fen cluster add-node, add-shard",
+                "the cluster is already bootstrapped, with {} nodes and {shards} shards: use fen \
+                 cluster add-node or add-shard",
                 current.nodes.len()
             );
             return if is_same_cluster {
@@ -225,7 +226,7 @@ impl NodeContext {
                 tokio::time::sleep(BOOTSTRAP_POLL_INTERVAL).await;
             }
             if let Err(error) = self.upgrade(None, deadline).await {
-                tracing::warn!(fault = %error, "the cluster begins with its first behaviour: fen cluster upgrade");
+                tracing::warn!(fault = %error, "the cluster starts on the first behaviour version: run fen cluster upgrade");
             }
         }
         self.wait_for_behaviour(self.router.latest_directory(deadline).await?.behaviour, deadline).await
@@ -239,7 +240,7 @@ impl NodeContext {
         if self.router.wait_for_directory(is_active, deadline).await {
             return Ok(());
         }
-        let reason = "the cluster is founded, and not all of its shards have begun yet: ask again";
+        let reason = "the cluster is bootstrapped, but not all shards have started yet: retry";
         Err(ServeError::Unavailable(reason.to_owned()))
     }
 
@@ -263,7 +264,7 @@ impl NodeContext {
     /// Commits a directory change. Its effects are applied asynchronously.
     pub async fn change(&self, change: &DirectoryChange, deadline: Instant) -> Result<(), ServeError> {
         self.router.change(change, deadline).await?;
-        tracing::info!(?change, "an operator has changed what the cluster is to be");
+        tracing::info!(?change, "an operator changed the desired cluster state");
         Ok(())
     }
 

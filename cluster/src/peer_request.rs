@@ -243,7 +243,7 @@ impl PeerRequest {
     /// Decodes a request.
     pub fn decode(mut bytes: Bytes) -> Result<Self, String> {
         if bytes.is_empty() {
-            return Err("an empty question".to_owned());
+            return Err("empty request".to_owned());
         }
         match bytes.get_u8() {
             1 if bytes.len() >= 2 => {
@@ -273,13 +273,13 @@ impl PeerRequest {
                 let grants_version = bytes.get_u32_le();
                 let length = usize::from(bytes.get_u8());
                 if bytes.len() <= length {
-                    return Err("a question without its end".to_owned());
+                    return Err("truncated request".to_owned());
                 }
                 let caller = bytes.split_to(length);
                 let caller = std::str::from_utf8(&caller).map_err(|error| error.to_string())?;
                 let request = Self::decode(bytes)?;
                 if matches!(request, Self::OnBehalfOf(..)) {
-                    return Err("a question has one caller".to_owned());
+                    return Err("a request cannot have more than one caller".to_owned());
                 }
                 Ok(Self::OnBehalfOf(CallerContext { caller: Arc::from(caller), grants_version }, Box::new(request)))
             }
@@ -288,7 +288,7 @@ impl PeerRequest {
             29 => decode_message(bytes).map(TextsRequest::List).map(Self::Texts),
             30 => decode_message(bytes).map(TextsRequest::Erase).map(Self::Texts),
             35 => {
-                let (digest, after) = bytes.split_first_chunk().ok_or("a question without its digest")?;
+                let (digest, after) = bytes.split_first_chunk().ok_or("request is missing its digest")?;
                 let after = std::str::from_utf8(after).map_err(|error| error.to_string())?;
                 Ok(Self::Texts(TextsRequest::Names(*digest, after.to_owned())))
             }
@@ -307,7 +307,7 @@ impl PeerRequest {
 
 fn put(bytes: &mut BytesMut, tag: u8, message: &impl Message) {
     bytes.put_u8(tag);
-    message.encode(bytes).expect("a growing buffer has room");
+    message.encode(bytes).expect("a growable buffer cannot run out of capacity");
 }
 
 /// Decodes a protobuf message.
@@ -358,7 +358,7 @@ pub(crate) fn encode_response_at(log_time: Option<u64>, response: &Result<Bytes,
 
 /// Decodes the output of [`encode_response`].
 pub fn decode_response(mut bytes: Bytes) -> Result<Bytes, ServeError> {
-    let malformed = || ServeError::Unavailable("a peer's answer cannot be read".to_owned());
+    let malformed = || ServeError::Unavailable("malformed response from a peer".to_owned());
     if bytes.is_empty() {
         return Err(malformed());
     }
@@ -462,7 +462,7 @@ mod tests {
             // Arbitrary input is decoded or rejected, without a panic.
             let _decoded = PeerRequest::decode(Bytes::copy_from_slice(&[tag, 0xff, 0xff, 0xff]));
         }
-        assert!(PeerRequest::decode(Bytes::from_static(&[STALE_READ_TAG, 1, 0, 0])).is_err(), "no command is taken for a read");
+        assert!(PeerRequest::decode(Bytes::from_static(&[STALE_READ_TAG, 1, 0, 0])).is_err(), "a command must not decode as a read");
         assert!(PeerRequest::decode(Bytes::new()).is_err());
     }
 }

@@ -119,7 +119,7 @@ impl Node {
         let node = config.node_id();
         let credentials = config.pem()?.map(Credentials::new).transpose()?;
         if is_partially_restored(&*environment.disk) {
-            let reason = "half a restored backup: give fen cluster restore once more";
+            let reason = "the data directory holds a partially restored backup: run fen cluster restore again";
             return Err(NodeError::Data(reason.to_owned()));
         }
         let security = credentials.clone().map_or(Security::Plain, Security::Mutual);
@@ -271,7 +271,7 @@ impl Node {
         tokio::select! {
             failed = failed.wait_for(Option::is_some) => match failed {
                 Ok(reason) => reason.clone().unwrap_or_default(),
-                Err(_closed) => "the log's thread has ended".to_owned(),
+                Err(_closed) => "the log writer thread has exited".to_owned(),
             },
             Ok(directory) = too_old => is_too_old(self.release, &directory).unwrap_or_default(),
             Ok(reason) = stale.wait_for(Option::is_some) => reason.clone().unwrap_or_default(),
@@ -371,7 +371,7 @@ impl Builder {
             for proposer in self.router.proposers() {
                 if !directory.shard(proposer.group().id()).is_some_and(is_assigned) {
                     self.stop_shard(&proposer).await;
-                    tracing::info!(shard = proposer.group().id().0, "a shard has moved away from this node");
+                    tracing::info!(shard = proposer.group().id().0, "shard moved away from this node");
                 }
             }
             let mut retry_after = None;
@@ -398,7 +398,7 @@ impl Builder {
                     Ok(StartOutcome::Yes) => {}
                     Ok(StartOutcome::NotYet) => retry_after = Some(COPY_RETRY_INTERVAL),
                     Err(error) => {
-                        tracing::error!(shard = shard.group, fault = %error, "a shard does not start; it is tried again");
+                        tracing::error!(shard = shard.group, fault = %error, "shard failed to start; retrying");
                         retry_after = retry_after.or(Some(START_RETRY_INTERVAL));
                     }
                 }
@@ -467,9 +467,9 @@ impl Builder {
         }
         let groups = (GroupId(shard_split.parent), GroupId(shard.group));
         match self.fetcher().copy(groups, shard_dir, at_least, mark).await {
-            Ok(from) => tracing::info!(shard = shard.group, %from, "a shard has a copy of another"),
+            Ok(from) => tracing::info!(shard = shard.group, %from, "copied the parent shard's ledger"),
             Err(error) => {
-                tracing::warn!(shard = shard.group, fault = %error, "the copy that a shard begins with cannot be made now");
+                tracing::warn!(shard = shard.group, fault = %error, "cannot copy the parent shard's ledger yet");
                 return Ok(false);
             }
         }
@@ -489,10 +489,10 @@ impl Builder {
             move || ShardMachine::open(number, behaviour_max, executor, ShardDir::open(disk, shard_path)?, &disk_space);
         let machine = match self.environment.executor.run_blocking(open.clone()).await? {
             Err(error) if CorruptionError::is_corruption(&error) => {
-                tracing::error!(shard = shard.group, fault = %error, "its books are damaged; another member's take their place");
+                tracing::error!(shard = shard.group, fault = %error, "shard ledger is corrupt; replacing it with a copy from another replica");
                 let shard_dir = ShardDir::open(self.environment.disk.clone(), shard_dir(shard.group))?;
                 let from = self.fetcher().restore_state(id, shard_dir, self.log_writer.purged(id)).await?;
-                tracing::warn!(shard = shard.group, %from, "the books are repaired");
+                tracing::warn!(shard = shard.group, %from, "shard ledger repaired");
                 self.environment.executor.run_blocking(open).await?
             }
             opened => opened,
@@ -560,6 +560,6 @@ async fn bootstrap_staggered(group: ReplicationGroup<ShardMachine>, members: Mem
     if bootstrapped.is_err()
         && let Err(error) = group.bootstrap(&members).await
     {
-        tracing::error!(group = group.id().0, fault = %error, "a shard cannot be founded");
+        tracing::error!(group = group.id().0, fault = %error, "cannot bootstrap the shard");
     }
 }

@@ -1,6 +1,6 @@
 //! Grants on a running cluster: audit-only mode, enforcement, and changes under maker-checker approval.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::test_cluster;
 
@@ -63,7 +63,7 @@ pub(crate) fn grant(name: &str, role: Role, scope: Scope) -> Request {
 async fn expect_rejection<T: std::fmt::Debug>(call: impl Future<Output = Result<T, ClientError>>) -> String {
     match call.await {
         Err(ClientError::Refused(reason)) => reason,
-        other => panic!("{other:?} is not a refusal"),
+        other => panic!("expected a rejection, got {other:?}"),
     }
 }
 
@@ -111,7 +111,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), enforced).await.expect("every node hears of it");
+    tokio::time::timeout(Duration::from_mins(1), enforced).await.expect("every node should start enforcing grants");
 
     // Granted operations still succeed; all others are rejected.
     assert_eq!(post(&teller, pay(2, BANK, anna, 5_000)).await, CreateTransferStatus::Created);
@@ -127,7 +127,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     }
     let node_rejection = expect_rejection(test_cluster.client.lookup_accounts(&[anna])).await;
     assert!(node_rejection.contains("is a node, and no client"), "{node_rejection}");
-    assert!(unknown_user.status().await.is_ok(), "how the cluster stands is no secret");
+    assert!(unknown_user.status().await.is_ok(), "cluster status needs no grant");
     assert!(
         expect_rejection(teller.set_limits(&[LimitChange { account_id: anna, limit: 5.into() }]))
             .await
@@ -148,7 +148,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     let result = approve(&supervisor, pending).await.unwrap();
     assert_eq!(result, "proposal 1 is released: created");
     assert!(approve(&supervisor, pending).await.unwrap().contains("done before"));
-    assert_eq!(post(&teller, large).await, CreateTransferStatus::Exists, "sent again it is known");
+    assert_eq!(post(&teller, large).await, CreateTransferStatus::Exists, "a retry is idempotent");
 
     // Grant changes need maker-checker approval.
     let new_grant = grant("clerk-2", Role::Reader, Scope::default());

@@ -1,7 +1,7 @@
 //! All tests in this directory, built as one binary because each extra binary takes seconds to link. To run
 //! one file: `cargo test -p fen-cluster --test all FILE::`.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod access;
 mod archive;

@@ -2,7 +2,7 @@
 //! Each restored cluster must match the original at the target time: payments acknowledged before it exist,
 //! payments sent after it do not, and the ledger balances.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::test_cluster;
 
@@ -72,12 +72,12 @@ async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool)
 async fn wait_for_payments(load: &Load) -> u64 {
     let calls = || u64::try_from(load.calls.lock().unwrap().len()).unwrap();
     let enough = calls() + PAYMENTS_BETWEEN_POINTS / BATCH;
-    wait_until("payments go on", async || calls() >= enough).await;
+    wait_until("payments should continue", async || calls() >= enough).await;
     now()
 }
 
 async fn assert_consistent(client: &Client) {
-    wait_until("nothing is found wrong", async || {
+    wait_until("verification should pass", async || {
         let reply = client.verify(&|_loans| {}).await.unwrap();
         reply.faults.is_empty() && reply.members.iter().all(|replica| replica.faults.is_empty())
     })
@@ -125,9 +125,9 @@ async fn check(test_cluster: &TestCluster, restore_point: u64, calls: &[Call]) {
         let ids: Vec<_> = (*first..first + BATCH).map(|number| payment(number).id).collect();
         let found = test_cluster.client.lookup_transfers(&ids).await.unwrap();
         if *acked_at < restore_point {
-            assert!(found.iter().all(Option::is_some), "answered {} ns before", restore_point - acked_at);
+            assert!(found.iter().all(Option::is_some), "acknowledged {} ns before the restore point", restore_point - acked_at);
         } else if *sent_at > restore_point {
-            assert!(found.iter().all(Option::is_none), "sent {} ns after", sent_at - restore_point);
+            assert!(found.iter().all(Option::is_none), "sent {} ns after the restore point", sent_at - restore_point);
         }
     }
 }
@@ -161,7 +161,7 @@ async fn point_in_time_restore_is_consistent() {
     let calls = load.calls.lock().unwrap().clone();
 
     let (last, span) = (restore_points[2], |removes| backup::span(backups.path(), archive.path(), removes).unwrap());
-    wait_until("the logs are archived", async || span(false).ranges[0].1 > last).await;
+    wait_until("the logs should be archived", async || span(false).ranges[0].1 > last).await;
     let RestorableSpan { ranges: spans, corrupt, .. } = span(true);
     assert!(spans.len() == 1 && spans[0].0 > before && corrupt.is_empty(), "{spans:?} {corrupt:?}");
     // An unmounted directory is an error, not an empty archive.

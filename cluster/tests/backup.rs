@@ -1,7 +1,7 @@
 //! Backs up three nodes under load and restores a new cluster: payments acknowledged before the backup exist,
 //! nothing is duplicated, and in-flight cross-shard transfers complete.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::test_cluster;
 
@@ -81,7 +81,7 @@ async fn assert_consistent(client: &Client) {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), consistent).await.expect("nothing is found wrong");
+    tokio::time::timeout(Duration::from_secs(30), consistent).await.expect("verification should pass");
 }
 
 fn restore(directory: &Path, configs: &mut [Config]) -> Result<backup::Restored, BackupError> {
@@ -108,7 +108,7 @@ async fn backup_under_load_is_consistent_and_restorable() {
     let ignore_progress = |_progress: Progress| {};
     let (first, full_progress) = backup::take(&test_cluster.client, directory.path(), false, &ignore_progress).await.unwrap();
     let acknowledged = load.acknowledged.lock().unwrap().clone();
-    assert!(!acknowledged.is_empty(), "there was traffic");
+    assert!(!acknowledged.is_empty(), "some payments should have been acknowledged");
     let report = backup::take_checked(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
     assert!(report.is_checked && report.errors.is_empty(), "{report:?}");
     let (last, incremental_progress) = (report.name, report.progress);
@@ -139,7 +139,7 @@ async fn backup_under_load_is_consistent_and_restorable() {
     let ids: Vec<_> = acknowledged.iter().map(|number| payment(*number).id).collect();
     for chunk in ids.chunks(4_000) {
         let found = restored_cluster.client.lookup_transfers(chunk).await.unwrap();
-        assert!(found.iter().all(Option::is_some), "what was answered before the backup is in it");
+        assert!(found.iter().all(Option::is_some), "payments acknowledged before the backup must be in it");
     }
     // After all payments are resent, the balances match the original cluster: none was lost or counted twice.
     let all: Vec<Transfer> = (0..load.sent.load(Ordering::Relaxed)).map(payment).collect();
@@ -179,7 +179,7 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
     );
     std::fs::remove_file(&page).unwrap();
     let error = restore(directory.path(), &mut configs).unwrap_err().to_string();
-    assert!(error.starts_with(page.to_str().unwrap()), "what is gone is named, too: {error}");
+    assert!(error.starts_with(page.to_str().unwrap()), "a missing file must also be named: {error}");
     let start_error = fen_cluster::Node::start(configs[0].clone()).await.err().unwrap().to_string();
     assert!(start_error.contains("half a restored backup"), "{start_error}");
     let (_, progress) = backup::take(&test_cluster.client, directory.path(), true, &ignore_progress).await.unwrap();
@@ -194,7 +194,7 @@ async fn corrupt_backup_is_reported_and_repaired_by_the_next() {
     };
     let encrypted = || encrypted_with(&[&key]);
     let (_, progress) = backup::take(&test_cluster.client, encrypted(), false, &ignore_progress).await.unwrap();
-    assert!(progress.bytes_fetched > 0, "what lay there in the clear is encrypted, too");
+    assert!(progress.bytes_fetched > 0, "existing plaintext files must also be encrypted");
     backup::take(&test_cluster.client, encrypted(), true, &ignore_progress).await.unwrap();
     configs[0].data = target.path().join("sealed");
     assert!(restore(directory.path(), &mut configs).unwrap_err().to_string().contains("--key"));
@@ -237,18 +237,18 @@ async fn corruption_in_earlier_backup_is_reported_until_file_is_unreferenced() {
     let target = tempfile::tempdir().unwrap();
     let data = target.path().join("data");
     let mut configs = vec![Config { cluster: "feed".to_owned(), data, ..test_cluster.configs[0].clone() }];
-    restore(directory.path(), &mut configs).expect("a new backup counts on no list that has rotted");
+    restore(directory.path(), &mut configs).expect("a new backup must not depend on a corrupt contents list");
 
     let corrupt = take(true).await.corrupt_files;
     assert!(
         !corrupt.is_empty() && corrupt.iter().all(|path| first_contents.contains(Path::new(path))),
         "{corrupt:?}"
     );
-    assert_eq!(take(false).await.corrupt_files, corrupt, "whichever night it is");
+    assert_eq!(take(false).await.corrupt_files, corrupt, "every backup run must report it");
     for path in corrupt.iter().map(PathBuf::from).chain([directory.path().join("DAMAGED")]) {
         std::fs::remove_file(path).unwrap();
     }
-    assert_eq!(take(false).await.corrupt_files, corrupt, "what is gone is missed at once");
+    assert_eq!(take(false).await.corrupt_files, corrupt, "a missing file must be reported immediately");
     std::fs::write(&first, "{").unwrap();
     assert_eq!(take(false).await.corrupt_files, [first.display().to_string()]);
     std::fs::remove_file(first).unwrap();
@@ -273,7 +273,7 @@ async fn backup_reports_unmounted_archive_disk() {
             moved += replicas.iter().map(|replica| replica.moved).sum::<u32>();
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), is_archived).await.expect("each member seals a segment");
+    tokio::time::timeout(Duration::from_mins(1), is_archived).await.expect("each replica should seal a segment");
     let rename = |from: &str, to: &str| {
         for config in &test_cluster.configs {
             let journal = config.data.join("shards/1/journal");

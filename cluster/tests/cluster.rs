@@ -1,6 +1,6 @@
 //! Three complete nodes in this process, called by the client over gRPC.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::test_cluster;
 
@@ -129,7 +129,7 @@ async fn batches_are_split_by_shard_under_mutual_tls() {
         assert_eq!((second.status, second.timestamp), (CreateTransferStatus::Exists, first.timestamp));
     }
     let bank = test_cluster.client.lookup_accounts(&[BANK]).await.unwrap()[0].unwrap();
-    assert_eq!(bank.debits_posted.get(), (1..=40).map(|id| id * 100).sum::<u128>(), "its parts add up");
+    assert_eq!(bank.debits_posted.get(), (1..=40).map(|id| id * 100).sum::<u128>(), "the per-shard parts must add up");
     let found =
         test_cluster.client.lookup_transfers(&[TransferId::new(7), TransferId::new(77)]).await.unwrap();
     assert_eq!((found[0].unwrap().amount.get(), found[1]), (700, None));
@@ -197,14 +197,14 @@ async fn checkpoints_purge_the_log_and_lagging_replica_gets_a_snapshot() {
     // The lagging replica is now needed for a quorum, so a response means that it has caught up.
     assert_eq!(post(&test_cluster.client, pay(id + 1, anna, baker, 5)).await, CreateTransferStatus::Created);
     let current_file = test_cluster.configs[lagging].data.join("shards/1/CURRENT");
-    assert!(current_file.exists(), "it got a snapshot, once or more often, and not entry by entry");
+    assert!(current_file.exists(), "the replica must have caught up by snapshot, not entry by entry");
     test_cluster.stop(leader).await;
     test_cluster.start(other).await;
     assert_eq!((test_cluster.balance(anna).await, test_cluster.balance(baker).await), (79_995, 5));
     assert_eq!(post(&test_cluster.client, pay(1, BANK, anna, 1)).await, CreateTransferStatus::Exists);
     let found =
         test_cluster.client.lookup_transfers(&[TransferId::new(1), TransferId::new(id + 1)]).await.unwrap();
-    assert!(found.iter().all(Option::is_some), "from a sealed segment, and young");
+    assert!(found.iter().all(Option::is_some), "both the sealed and the recent transfer must be found");
     let filter = AccountFilter { account_id: anna, limit: 3, credits: true, ..AccountFilter::default() };
     let entries = test_cluster.client.account_transfers(&filter).await.unwrap();
     assert_eq!(entries.iter().map(|entry| entry.id.get()).collect::<Vec<_>>(), [1, 2, 3]);
@@ -234,7 +234,7 @@ async fn full_disk_rejects_writes_serves_reads_and_recovers() {
     let mut full = 0;
     let full_error = loop {
         full += 1;
-        assert!(full < 40, "files in reserve and half a checkpoint are all that it can have had room for");
+        assert!(full < 40, "the preallocated files and half a checkpoint should have filled up by now");
         if let Err(error) = test_cluster.client.create_transfers(&batch(full)).await {
             break error;
         }
@@ -243,7 +243,7 @@ async fn full_disk_rejects_writes_serves_reads_and_recovers() {
     let balance = test_cluster.balance(anna).await;
     assert!(balance == full * 8_000 || balance == (full + 1) * 8_000, "{balance} after {full} batches");
     let more = test_cluster.client.create_transfers(&batch(full + 1)).await;
-    assert!(matches!(more, Err(ClientError::NoRoom(_))), "it says so at once");
+    assert!(matches!(more, Err(ClientError::NoRoom(_))), "the write must be rejected immediately");
     for disk in &test_cluster.disks {
         disk.set_capacity(None);
     }
@@ -284,7 +284,7 @@ async fn writes_blocked_on_full_disks_do_not_block_reads() {
     assert!(results.iter().any(|results| matches!(results, Err(ClientError::NoRoom(_)))), "{:?}", results.last());
     let balance = tokio::time::timeout(Duration::from_secs(30), test_cluster.balance(anna)).await.unwrap();
     let paid = results.iter().filter(|results| results.is_ok()).count() as u128 * 8_000;
-    assert!(balance >= paid, "{balance}: {paid} were answered");
+    assert!(balance >= paid, "balance is {balance}, but {paid} payments were acknowledged");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -350,7 +350,7 @@ async fn wait_until_healthy(test_cluster: &TestCluster) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), healthy).await.expect("all members have one digest");
+    tokio::time::timeout(Duration::from_secs(30), healthy).await.expect("all replicas should have the same digest");
 }
 
 /// Flips a bit in the middle of the first segment.
@@ -401,7 +401,7 @@ async fn corrupt_pages_and_segments_are_repaired_from_other_replicas() {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), repaired).await.expect("the segment is repaired");
+    tokio::time::timeout(Duration::from_secs(30), repaired).await.expect("the segment should be repaired");
     // Next, corrupt the pages: the ledger cannot be opened and is fetched in full. The intact segment is
     // reused.
     test_cluster.stop(victim).await;
@@ -429,9 +429,9 @@ async fn corrupt_pages_and_segments_are_repaired_from_other_replicas() {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), shard_stopped).await.expect("the shard is not served there");
-    assert!(!next.exists() && current.join("aside").exists(), "nothing is fetched");
-    assert!(shard_dir.join("journal").join(name).exists(), "the journal is the same");
+    tokio::time::timeout(Duration::from_secs(30), shard_stopped).await.expect("the node should stop serving the shard");
+    assert!(!next.exists() && current.join("aside").exists(), "nothing must be fetched");
+    assert!(shard_dir.join("journal").join(name).exists(), "the journal must be unchanged");
     assert_eq!(test_cluster.balance(anna).await, 80_000);
 }
 

@@ -71,7 +71,7 @@ impl Browser {
             }
         };
         let found = tokio::time::timeout(Duration::from_mins(1), polling).await;
-        assert!(found.is_ok(), "'{expected}' never stands in {}", self.open(path).await.text);
+        assert!(found.is_ok(), "'{expected}' never appeared in {}", self.open(path).await.text);
     }
 
     /// Submits a form with the CSRF token from the nodes page.
@@ -117,7 +117,7 @@ async fn console_enforces_user_permissions() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), enforced).await.expect("every node hears of it");
+    tokio::time::timeout(Duration::from_mins(1), enforced).await.expect("every node should start enforcing grants");
 
     // The operator sees a healthy cluster and transfers leadership.
     let mut operator = Browser::log_in(&operator).await;

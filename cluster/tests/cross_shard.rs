@@ -1,6 +1,6 @@
 //! Tests cross-shard transfers on three full nodes, including leader crashes in the middle of a step.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::test_cluster;
 
@@ -60,7 +60,7 @@ async fn wait_for_clearing(client: &Client) {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(20), settled).await.expect("clearing comes to nothing");
+    tokio::time::timeout(Duration::from_secs(20), settled).await.expect("clearing accounts net to zero");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -90,7 +90,7 @@ async fn cross_shard_transfer_behaves_like_a_local_one() {
         assert_eq!(
             found,
             Some(Transfer { timestamp: outcome.timestamp, ..*request }),
-            "shown as it was asked for"
+            "the stored transfer matches the request"
         );
     }
     let other = Transfer { amount: Amount::new(4), ..batch[0] };
@@ -98,7 +98,7 @@ async fn cross_shard_transfer_behaves_like_a_local_one() {
     let unused_customer = (1..=CUSTOMERS).map(customer).find(|id| {
         !batch.iter().any(|transfer| [transfer.debit_account_id, transfer.credit_account_id].contains(id))
     });
-    assert_eq!(unused_customer, None, "everybody takes part");
+    assert_eq!(unused_customer, None, "every customer appears in the batch");
     wait_for_clearing(client).await;
     assert_history_has_no_duplicates(client, &batch).await;
 
@@ -139,7 +139,7 @@ async fn cross_shard_transfer_behaves_like_a_local_one() {
     assert_eq!(
         sums.lines.iter().map(|line| line.reserved_count).sum::<u64>(),
         0,
-        "refused, so never reserved"
+        "a rejected transfer reserves nothing"
     );
     let held = Transfer { flags: TransferFlags::PENDING, ..pay(6_005, anna, bea, 2) };
     assert_eq!(post(client, held).await, Status::Created);
@@ -155,7 +155,7 @@ async fn cross_shard_transfer_behaves_like_a_local_one() {
     wait_for_clearing(client).await;
     let found = client.verify(&|_loans| ()).await.unwrap();
     assert!(found.faults.is_empty(), "{:?}", found.faults);
-    assert!(found.crossed > 50, "{} of 200 have crossed", found.crossed);
+    assert!(found.crossed > 50, "only {} of 200 transfers were cross-shard", found.crossed);
 }
 
 /// Checks that turnover counts a cross-shard transfer once, that searches and exports return every record of
@@ -165,7 +165,7 @@ async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
     let moved = u128::from(CUSTOMERS) * 1_000 + 3 * u128::try_from(batch.len()).unwrap();
     for split in [Split::Whole, Split::Days] {
         let sums = client.turnover(&TurnoverQuery { split, ..TurnoverQuery::default() }).await.unwrap();
-        let [line] = &sums.lines[..] else { panic!("one code, one day: {sums:?}") };
+        let [line] = &sums.lines[..] else { panic!("expected one line (one code, one day): {sums:?}") };
         assert_eq!((line.posted_count, line.posted.get()), (paid, Some(moved)));
         assert_eq!((line.reserved_count, line.reserved.get()), (0, Some(0)));
     }
@@ -183,7 +183,7 @@ async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
         while let Some(from) = after {
             let (page, next) = client.search_transfers(&search, &Period::All, &from).await.unwrap();
             for transfer in page.transfers {
-                assert!(seen.insert(transfer.id.get()), "{transfer:?} is told twice");
+                assert!(seen.insert(transfer.id.get()), "{transfer:?} was returned twice");
                 timestamps.push(transfer.timestamp);
             }
             after = next;
@@ -197,14 +197,14 @@ async fn assert_history_has_no_duplicates(client: &Client, batch: &[Transfer]) {
     let bank_search = AccountSearch { debits_posted: Bounds::only(Amount::new(24_000)), ..AccountSearch::default() };
     let bank_search = AccountSearch { limit: 10, ..bank_search };
     let (found, _) = client.search_accounts(&bank_search, &Period::All, "").await.unwrap();
-    assert_eq!(found.iter().map(|account| account.id).collect::<Vec<_>>(), [BANK], "the sum of its parts");
+    assert_eq!(found.iter().map(|account| account.id).collect::<Vec<_>>(), [BANK], "the bank's account is summed over all shards");
 
     let (mut rows, mut after) = (BTreeMap::new(), String::new());
     loop {
         let page = client.export(&ExportRequest::default(), &after).await.unwrap();
         for message in &page.lines {
             let (shard, line) = fen_api::export::export_line(message).unwrap();
-            assert!(rows.insert((shard, line.number.get()), line.record).is_none(), "told twice");
+            assert!(rows.insert((shard, line.number.get()), line.record).is_none(), "record exported twice");
         }
         if page.next.is_empty() {
             break;
@@ -322,7 +322,7 @@ async fn cross_shard_reservation_can_be_posted_voided_or_expire() {
     assert_eq!((account.credits_pending.get(), pendings.len()), (40, 1));
     // The payee's shard holds its own leg, which cannot be posted or voided directly: the money would move on
     // one side only.
-    assert_eq!(pendings[0].id, TransferId::new(100), "as the payer knows it");
+    assert_eq!(pendings[0].id, TransferId::new(100), "the payee sees the payer's transfer id");
     let leg_id = step_id(TransferId::new(100), Step::Leg).get();
     for (id, action) in [(110, post_flag), (111, void)] {
         assert_eq!(post(client, resolve(id, leg_id, action, 0)).await, Status::PendingTransferNotFound);
@@ -481,10 +481,10 @@ async fn feed_delivers_each_change_once_and_follows_new_ones() {
     let (all, position) = read_feed(client.feed(feed_request("", false)), usize::MAX).await;
     assert_eq!(all, (1..=CUSTOMERS).map(|id| (u128::from(id), 1)).collect());
     let (none, same) = read_feed(client.feed(feed_request(&position, false)), usize::MAX).await;
-    assert_eq!((none.len(), same.as_str()), (0, position.as_str()), "nothing happened since");
+    assert_eq!((none.len(), same.as_str()), (0, position.as_str()), "no changes since the last position");
     let filtered = FeedRequest { code: Some(99), ..feed_request("", false) };
     let (none, same) = read_feed(client.feed(filtered), usize::MAX).await;
-    assert_eq!((none.len(), same.as_str()), (0, position.as_str()), "what is left out moves it on too");
+    assert_eq!((none.len(), same.as_str()), (0, position.as_str()), "filtered changes also advance the position");
     for position in ["9:0.0.0", "1:9999.0.7", "what"] {
         let mut feed = client.feed(feed_request(position, false));
         // Other shards may deliver their changes before one shard rejects its cursor.
@@ -508,6 +508,6 @@ async fn feed_delivers_each_change_once_and_follows_new_ones() {
         assert!(matches!(post(&client, transfer).await, Status::Created | Status::Exists));
     }
     let reader = tokio::time::timeout(Duration::from_secs(30), reader);
-    let (followed, _) = reader.await.expect("what happens is told").unwrap();
+    let (followed, _) = reader.await.expect("the feed delivers new changes").unwrap();
     assert_eq!(followed, (2_000..2_060).map(|id| (id, 1)).collect());
 }

@@ -4,7 +4,7 @@
 //! Imports are found by a text search for `crate::` paths, including names that the crate root re-exports.
 //! Test code is exempt.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Path, PathBuf};
@@ -162,7 +162,7 @@ fn cycle(source: &str, imports: &Imports) -> Option<String> {
     let cycle = imports.keys().find_map(|module| path(imports, module, module))?;
     let files = cycle.windows(2).map(|pair| imports[&pair[0]][&pair[1]].display().to_string());
     let files = files.collect::<Vec<_>>().join(", ");
-    Some(format!("{source}: modules import each other, {}: {files}", cycle.join(" -> ")))
+    Some(format!("{source}: import cycle {}: {files}", cycle.join(" -> ")))
 }
 
 /// Describes every import of a higher layer by a lower one.
@@ -187,7 +187,7 @@ fn imports_are_acyclic_and_layered() {
         let imports = imports(&workspace.join(name).join("src")).unwrap();
         violations.extend(cycle(name, &imports));
         if name == "cluster" {
-            assert!(imports.contains_key("gateway"), "the layers are found");
+            assert!(imports.contains_key("gateway"), "the layer modules were not found");
             violations.extend(layer_violations(&imports));
         }
     }

@@ -1,7 +1,7 @@
 //! Splits a shard on full nodes under payment load while nodes are killed. Half of the customers move, and
 //! all balances, histories and loans are preserved.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::test_cluster;
 
@@ -65,7 +65,7 @@ async fn await_split_with_crashes(test_cluster: &mut TestCluster) {
             }
         }
     };
-    tokio::time::timeout(Duration::from_mins(1), split_finished).await.expect("the shard is born");
+    tokio::time::timeout(Duration::from_mins(1), split_finished).await.expect("the shard split completes");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -141,7 +141,7 @@ async fn shard_split_moves_half_the_customers_under_load() {
     test_cluster.check_payments(CUSTOMERS, &acknowledged).await;
     for (number, earlier) in &before {
         let now = history(&client, *number).await;
-        assert_eq!(now[..earlier.len()], earlier[..], "the statement of customer {number} goes on");
+        assert_eq!(now[..earlier.len()], earlier[..], "the statement of customer {number} is preserved");
     }
 
     // Bank-wide queries count each record once.

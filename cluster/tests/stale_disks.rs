@@ -1,6 +1,6 @@
 //! Tests nodes that restart on an older copy of their own disk, such as a machine image.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::test_cluster::{BANK, TestCluster, customer, pay, post};
 use fen_book::CreateTransferStatus;
@@ -32,7 +32,7 @@ async fn node_on_stale_disk_image_is_rejected_by_its_peer() {
     assert!(message.starts_with(&format!("node {node} runs on an older copy of its disk")), "{message}");
     assert!(message.contains(&format!("fen cluster replace-node --lost {node}")), "{message}");
     let rejected = cluster.nodes[leader].as_ref().unwrap().context().router.rejected_peers();
-    assert!(rejected.iter().any(|(rejected, _)| *rejected == node), "its peer names it: {rejected:?}");
+    assert!(rejected.iter().any(|(rejected, _)| *rejected == node), "the peer should report the node as rejected: {rejected:?}");
 
     // The node is accepted again on its latest disk.
     cluster.disks[stale] = newest;
@@ -44,5 +44,5 @@ async fn node_on_stale_disk_image_is_rejected_by_its_peer() {
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    tokio::time::timeout(TIMEOUT, rejection_cleared).await.expect("nobody is refused any more");
+    tokio::time::timeout(TIMEOUT, rejection_cleared).await.expect("no node is rejected any longer");
 }

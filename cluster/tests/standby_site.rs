@@ -2,7 +2,7 @@
 //! No payment is partially applied, payments acknowledged a few seconds earlier survive, and lost ones are
 //! listed once the old primary's disks are readable again. The old primary is then fenced.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::test_cluster;
 
@@ -97,7 +97,7 @@ async fn replication_lag(client: &Client) -> Duration {
 /// transfers must finish first.
 async fn found(site: &TestCluster, payments: &[Transfer]) -> BTreeSet<TransferId> {
     let mut present = BTreeSet::new();
-    wait_until("no payment is half there", async || {
+    wait_until("timed out waiting for partially applied payments to finish", async || {
         let (found, is_consistent) = check_payments(site, payments).await;
         present = found;
         is_consistent
@@ -156,7 +156,7 @@ async fn standby_takes_over_after_site_loss_under_load() {
     let payers: Vec<_> =
         (0..3).map(|_| tokio::spawn(send_payments(addresses.clone(), next.clone(), sent.clone()))).collect();
     let north = standby(backups.path(), archive.path()).await;
-    wait_until("the standby follows", async || {
+    wait_until("timed out waiting for the standby to replicate", async || {
         let payments = sent.lock().unwrap().clone();
         let Some((sample, _)) = payments.get(100) else { return false };
         north.client.lookup_transfers(&[sample.id]).await.unwrap()[0].is_some()
@@ -176,8 +176,8 @@ async fn standby_takes_over_after_site_loss_under_load() {
     }
     north.client.promote("south").await.unwrap_err();
     north.client.promote("north").await.unwrap();
-    wait_until("the standby takes over", async || north.client.status().await.unwrap().takeover.is_some()).await;
-    wait_until("it is sound", async || {
+    wait_until("timed out waiting for the standby to take over", async || north.client.status().await.unwrap().takeover.is_some()).await;
+    wait_until("timed out waiting for verification to pass", async || {
         let reply = north.client.verify(&|_loans| {}).await.unwrap();
         reply.faults.is_empty() && reply.members.iter().all(|member| member.faults.is_empty())
     })
@@ -187,19 +187,19 @@ async fn standby_takes_over_after_site_loss_under_load() {
     let present = found(&north, &payments).await;
     for (payment, acknowledged_at) in sent.iter().filter_map(|(payment, acknowledged_at)| Some((payment, (*acknowledged_at)?))) {
         let must_survive = acknowledged_at + loss_window < failed_at;
-        assert!(present.contains(&payment.id) || !must_survive, "answered {:?} before", failed_at - acknowledged_at);
+        assert!(present.contains(&payment.id) || !must_survive, "lost a payment acknowledged {:?} before the failure", failed_at - acknowledged_at);
     }
 
     for index in 0..3 {
         primary.start(index).await;
     }
-    wait_until("the first site is shut out everywhere", async || {
+    wait_until("timed out waiting for the old primary to be fenced", async || {
         primary.client.status().await.unwrap().fence.is_some_and(|fence| fence.site == "north")
     })
     .await;
     let rejected = primary.client.create_transfers(&payments[..1]).await.unwrap_err().to_string();
     assert!(rejected.contains("site north takes its place"), "{rejected}");
-    assert!(primary.client.lookup_accounts(&customers).await.is_err(), "nor does it say what they have");
+    assert!(primary.client.lookup_accounts(&customers).await.is_err(), "a fenced site must also reject reads");
     let feed = north.client.status().await.unwrap().takeover.unwrap().feed;
     let listed = lost(&primary.client, &north.client, feed).await;
     let acknowledged = sent.iter().filter(|(_, acknowledged_at)| acknowledged_at.is_some()).map(|(payment, _)| payment.id);

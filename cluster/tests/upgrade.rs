@@ -1,7 +1,7 @@
 //! Tests a rolling upgrade from this release to the next under load. Once the new behaviour version is
 //! activated, a node of the old release can no longer run.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::test_cluster;
 
@@ -37,7 +37,7 @@ async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
 }
 
 async fn assert_verifies(client: &Client) {
-    wait_until("the books agree", async || {
+    wait_until("timed out waiting for verification to pass", async || {
         let reply = client.verify(&|_loans| {}).await.unwrap();
         let replica_errors = reply.members.iter().flat_map(|member| &member.faults);
         reply.faults.iter().chain(replica_errors).all(|error| {
@@ -50,7 +50,7 @@ async fn assert_verifies(client: &Client) {
 
 /// Checks that the old release rejects this data with an explanation, at startup or after reading its log.
 async fn assert_old_release_fails(config: &Config) {
-    wait_until("the old release says why it ends", async || {
+    wait_until("timed out waiting for the old release to reject the data", async || {
         // The previous node may not have released all its resources yet.
         let Ok(environment) = Environment::machine(config) else { return false };
         let reason = match Node::start_in(environment, config.clone()).await {
@@ -78,7 +78,7 @@ async fn assert_restore_preserves_version(test_cluster: &TestCluster) {
     backup::restore(&directory.path().join("backup"), None, &configs, None, &|_progress| {}).unwrap();
     assert_old_release_fails(&config).await;
     let mut started = None;
-    wait_until("the next release begins with it", async || {
+    wait_until("timed out waiting for the next release to start from the backup", async || {
         let Ok(environment) = Environment::machine(&config) else { return false };
         let environment = Environment { release: Release::NEXT, ..environment };
         started = Node::start_in(environment, config.clone()).await.ok();
@@ -123,11 +123,11 @@ async fn rolling_upgrade_activates_new_behaviour() {
         test_cluster.releases[index] = Release::NEXT;
         test_cluster.start(index).await;
         let target = paid.load(Ordering::Relaxed) + 20;
-        wait_until("payments go on", async || paid.load(Ordering::Relaxed) >= target).await;
+        wait_until("timed out waiting for payments to resume", async || paid.load(Ordering::Relaxed) >= target).await;
         if index < 2 {
-            wait_until("it is said who is behind", async || {
+            wait_until("timed out waiting for the error to name the outdated node", async || {
                 let rejected = test_cluster.client.upgrade(None).await.unwrap_err().to_string();
-                assert!(!rejected.contains("node 1 ("), "it has been renewed: {rejected}");
+                assert!(!rejected.contains("node 1 ("), "node 1 is already upgraded: {rejected}");
                 rejected.contains("node 3 (release")
             })
             .await;
@@ -136,11 +136,11 @@ async fn rolling_upgrade_activates_new_behaviour() {
     assert_eq!(test_cluster.client.status().await.unwrap().behaviour, u32::from(Release::CURRENT.behaviour));
     let unknown = test_cluster.client.upgrade(Some(next + 1)).await.unwrap_err().to_string();
     assert!(unknown.contains("not known everywhere"), "{unknown}");
-    wait_until("all nodes know it", async || test_cluster.client.upgrade(None).await.is_ok()).await;
-    wait_until("the shards follow", async || test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty()))
+    wait_until("timed out waiting for all nodes to support the version", async || test_cluster.client.upgrade(None).await.is_ok()).await;
+    wait_until("timed out waiting for the shards to activate the version", async || test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty()))
         .await;
     let target = paid.load(Ordering::Relaxed) + 20;
-    wait_until("payments go on", async || paid.load(Ordering::Relaxed) >= target).await;
+    wait_until("timed out waiting for payments to resume", async || paid.load(Ordering::Relaxed) >= target).await;
     stop.store(true, Ordering::Relaxed);
     payer.await.unwrap();
 
@@ -149,7 +149,7 @@ async fn rolling_upgrade_activates_new_behaviour() {
     assert_verifies(&test_cluster.client).await;
     assert_eq!(test_cluster.client.status().await.unwrap().behaviour, u32::from(next));
     test_cluster.client.add_shard(3, vec![2, 3, 1], 0).await.unwrap();
-    wait_until("a shard is born", async || test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty()))
+    wait_until("timed out waiting for the new shard", async || test_cluster.client.plan().await.is_ok_and(|plan| plan.is_empty()))
         .await;
     assert_verifies(&test_cluster.client).await;
     assert_restore_preserves_version(&test_cluster).await;

@@ -27,10 +27,10 @@ pub fn hash(parts: &[&[u8]]) -> String {
 /// Panics if the bytes differ.
 pub fn assert_unchanged(kind: &str, parts: &[&[u8]]) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("formats.txt");
-    let mut file = File::options().read(true).append(true).open(&path).expect("the list can be opened");
-    file.lock().expect("tests add to it one after the other");
+    let mut file = File::options().read(true).append(true).open(&path).expect("formats.txt can be opened");
+    file.lock().expect("formats.txt can be locked against concurrent tests");
     let mut text = String::new();
-    file.read_to_string(&mut text).expect("the list can be read");
+    file.read_to_string(&mut text).expect("formats.txt can be read");
     let current = hash(parts);
     let released = text
         .lines()
@@ -39,13 +39,14 @@ pub fn assert_unchanged(kind: &str, parts: &[&[u8]]) {
     match released {
         Some((_, released)) => assert_eq!(
             released, current,
-            "{kind}: its bytes are others than a released version wrote. Give this kind of file the next number where it is written, \
-             read the old one on, and keep both in the table of docs/storage.md"
+            "{kind}: the bytes differ from those written by a released version. Increment the format \
+             version in the writer, keep reading the old version, and list both in the table in \
+             docs/storage.md"
         ),
         // A format that has not been released may still change.
         None if std::env::var_os("FEN_KEEP").is_some() => {
-            file.seek(std::io::SeekFrom::End(0)).expect("the list has an end");
-            writeln!(file, "{kind} {current}").expect("the list can be written");
+            file.seek(std::io::SeekFrom::End(0)).expect("seeking to the end of formats.txt succeeds");
+            writeln!(file, "{kind} {current}").expect("formats.txt can be written");
         }
         None => {}
     }

@@ -18,8 +18,8 @@ pub fn workspace() -> PathBuf {
 
 /// Returns the directories of the recorded releases.
 pub fn releases() -> Vec<PathBuf> {
-    let entries = std::fs::read_dir(env!("CARGO_MANIFEST_DIR")).expect("the folder that this lies in");
-    let directories = entries.map(|entry| entry.expect("an entry").path());
+    let entries = std::fs::read_dir(env!("CARGO_MANIFEST_DIR")).expect("the crate directory is readable");
+    let directories = entries.map(|entry| entry.expect("the directory entry is readable").path());
     let mut releases: Vec<PathBuf> = directories.filter(|path| path.join("words.txt").is_file()).collect();
     releases.sort();
     releases

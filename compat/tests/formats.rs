@@ -3,7 +3,7 @@
 //!
 //! The human-readable table is in `docs/storage.md`.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::Behaviour;
 use fen_book::image::IMAGE_VERSION;
@@ -81,7 +81,7 @@ fn wait_for(disk: &dyn Disk, directory: &str, predicate: impl Fn(&str) -> bool) 
         if let Some(name) = names.iter().find(|name| predicate(name)) {
             return Path::new(directory).join(name);
         }
-        assert!(started_at.elapsed() < TIMEOUT, "{directory} has only {names:?}");
+        assert!(started_at.elapsed() < TIMEOUT, "timed out: {directory} contains only {names:?}");
         std::thread::yield_now();
     }
 }

@@ -9,7 +9,7 @@
     dropping_references,
     clippy::all,
     clippy::pedantic,
-    reason = "named, not used"
+    reason = "items are referenced but never used"
 )]
 
 /// The traits that a program may rely on.

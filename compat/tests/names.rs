@@ -42,8 +42,8 @@ const EXCLUDED_DIRECTORIES: &[&str] = &["benches", "examples", "generate", "targ
 /// Collects all Rust files under a directory, each with the directory of its crate.
 fn sources(directory: &Path, package: &Path, found: &mut Vec<(PathBuf, PathBuf)>) {
     let package = if directory.join("Cargo.toml").is_file() { directory } else { package };
-    for entry in std::fs::read_dir(directory).expect("a folder of the workspace") {
-        let path = entry.expect("an entry").path();
+    for entry in std::fs::read_dir(directory).expect("the workspace directory is readable") {
+        let path = entry.expect("the directory entry is readable").path();
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         if path.is_dir() {
             if !name.starts_with('.') && !EXCLUDED_DIRECTORIES.contains(&name) {
@@ -81,7 +81,7 @@ fn types() -> BTreeMap<String, BTreeSet<PathBuf>> {
         sources(&workspace.join(directory), &workspace, &mut files);
     }
     for (file, package) in files {
-        let text = std::fs::read_to_string(&file).expect("a source that can be read");
+        let text = std::fs::read_to_string(&file).expect("the source file is readable");
         let code = text.split("\n#[cfg(test)]\nmod tests {").next().unwrap_or_default();
         for name in code.lines().filter_map(declared_type) {
             types.entry(name.to_owned()).or_default().insert(package.clone());
@@ -93,14 +93,14 @@ fn types() -> BTreeMap<String, BTreeSet<PathBuf>> {
 #[test]
 fn no_type_name_is_declared_in_more_than_two_crates() {
     let types = types();
-    assert!(types.len() > 1_000, "the sources are found");
+    assert!(types.len() > 1_000, "too few types found: check the source paths");
     let overused: Vec<_> = types.iter().filter(|(_, packages)| packages.len() > CRATES_MAX).collect();
-    assert!(overused.is_empty(), "say what each of them holds: {overused:#?}");
+    assert!(overused.is_empty(), "give these types more specific names: {overused:#?}");
 }
 
 #[test]
 fn no_type_has_a_vague_name() {
     let types = types();
     let vague: Vec<_> = VAGUE.iter().filter_map(|name| types.get_key_value(*name)).collect();
-    assert!(vague.is_empty(), "name it after what it holds: {vague:#?}");
+    assert!(vague.is_empty(), "give these types descriptive names: {vague:#?}");
 }

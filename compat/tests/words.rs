@@ -12,15 +12,16 @@ fn read_text(path: &Path) -> String {
 
 #[test]
 fn no_released_name_is_removed() {
-    let current = words(&workspace()).expect("sources that can be read");
+    let current = words(&workspace()).expect("failed to read the sources");
     for release in releases() {
         let file = release.join("words.txt");
         let released = read_text(&file);
         let removed = missing_entries(&released, &current);
         assert!(
             removed.is_empty(),
-            "programs may know these words of a released version, and nothing in the sources has them now: {removed:?}\n\
-             Keep the old name beside the new one. If no program outside could ever see it, take the line out of {}",
+            "external programs may depend on these names of a released version, which are no longer \
+             in the sources: {removed:?}\nKeep the old name as an alias of the new one. If it was \
+             never visible to external programs, remove its line from {}",
             file.display()
         );
     }
@@ -92,6 +93,6 @@ fn no_rest_route_parameter_or_field_is_removed() {
         let old = parse(&release.join("openapi.json"));
         let mut comparison = Comparison { old: &old, new: &current, seen: BTreeSet::new(), missing_paths: Vec::new() };
         collect_missing(&old, &current, "", &mut comparison);
-        assert!(comparison.missing_paths.is_empty(), "gone since {}: {:#?}", release.display(), comparison.missing_paths);
+        assert!(comparison.missing_paths.is_empty(), "removed since {}: {:#?}", release.display(), comparison.missing_paths);
     }
 }

@@ -88,9 +88,9 @@ fn bytes_in(directory: &Path) -> u64 {
 }
 
 fn written() -> u64 {
-    let io = fs::read_to_string("/proc/self/io").expect("the kernel counts");
+    let io = fs::read_to_string("/proc/self/io").expect("/proc/self/io is readable");
     let line =
-        io.lines().find_map(|line| line.strip_prefix("write_bytes: ")).expect("the kernel counts writes");
+        io.lines().find_map(|line| line.strip_prefix("write_bytes: ")).expect("/proc/self/io has write_bytes");
     line.parse().expect("a number")
 }
 
@@ -118,7 +118,7 @@ struct BenchConfig {
 
 fn open(dir: &Path, secondary_indexes: bool) -> Ledger {
     let options = Options { secondary_indexes, ..Options::default() };
-    Ledger::open_with(dir, &options).expect("the directory is free")
+    Ledger::open_with(dir, &options).expect("the directory is not locked")
 }
 
 /// Posts all transfers and returns the elapsed time.
@@ -191,9 +191,9 @@ fn run_queries(dir: &Path, config: &BenchConfig) -> Vec<[String; 3]> {
     let ledger = open(dir, true);
     for (name, account_id, limit, target) in [
         ("last 10 of the hot account", HOT, 10, ""),
-        ("last 10 of an account that has 10, all of them the oldest", QUIET, 10, ""),
+        ("last 10 of an account whose only 10 entries are the oldest", QUIET, 10, ""),
         ("last 8,189 of the hot account", HOT, PAGE, "10,000 us"),
-        ("last 8,189 of an account, spread over all of history", SPREAD, PAGE, "10,000 us"),
+        ("last 8,189 of an account, spread over the whole history", SPREAD, PAGE, "10,000 us"),
     ] {
         let (period, direction) = (Period::All, Direction::NewestFirst);
         let statement = StatementQuery { account_id, period, direction, after: None, limit };
@@ -217,14 +217,14 @@ fn run_queries(dir: &Path, config: &BenchConfig) -> Vec<[String; 3]> {
             ..TransferSearch::default()
         };
         let found = ledger.search_transfers(&search).expect("found");
-        assert_eq!(found.transfers.len(), 1, "each reference is one transfer's");
+        assert_eq!(found.transfers.len(), 1, "each reference matches exactly one transfer");
     };
     record("one transfer by reference, warm", percentiles(timed(sample.len(), || (), by_reference)), "");
     let start = Instant::now();
     let audit = ledger.audit().expect("audited");
     assert!(audit.faults.is_empty(), "{:?}", audit.faults);
     let took = u64::try_from(start.elapsed().as_micros()).unwrap_or(u64::MAX);
-    record("adding everything up again", format!("{} M transfers/s", ratio(config.transfers, took)), "5 M/s");
+    record("full audit", format!("{} M transfers/s", ratio(config.transfers, took)), "5 M/s");
     table
 }
 
@@ -244,8 +244,8 @@ fn run(config: &BenchConfig, runs_queries: bool) -> Run {
     let bytes_of = |name: &str| bytes_in(&dir.path().join(name));
     let part = |name: &str| ratio(bytes_of(name), config.transfers);
     println!(
-        "indexes {}: {} k transfers/s, index {} ms behind; bytes a transfer written {}; at rest: journal {}, \
-         secondary indexes {}, log {}, checkpoints {}",
+        "indexes {}: {} k transfers/s, index lag {} ms; bytes written per transfer {}; at rest: \
+         journal {}, secondary indexes {}, log {}, checkpoints {}",
         if config.secondary_indexes { "on " } else { "off" },
         u128::from(config.transfers) / elapsed.as_millis().max(1),
         index_lag.as_millis(),
@@ -269,17 +269,17 @@ fn table(transfers: u64, without: &[Run], with: &[Run]) {
     let mut rows = vec![
         ["what".to_owned(), "measured".to_owned(), "aim".to_owned()],
         [
-            "journal and all indexes on disk, bytes a transfer".to_owned(),
+            "journal and all indexes on disk, bytes per transfer".to_owned(),
             ratio(last.at_rest, transfers),
             "64".to_owned(),
         ],
         [
-            "written, times the record of 128 bytes, log and checkpoints included".to_owned(),
+            "write amplification per 128-byte record, including log and checkpoints".to_owned(),
             ratio(last.written, transfers * 128),
             "3".to_owned(),
         ],
         [
-            "taking in with secondary indexes, longer than without (medians)".to_owned(),
+            "ingest slowdown with secondary indexes (medians)".to_owned(),
             format!("{percent:.1} %"),
             "5 %".to_owned(),
         ],
@@ -294,7 +294,7 @@ fn table(transfers: u64, without: &[Run], with: &[Run]) {
 
 fn main() {
     if cfg!(debug_assertions) {
-        return println!("benches run in release");
+        return println!("benchmarks require a release build");
     }
     let args: Vec<String> = std::env::args().skip(1).filter(|arg| !arg.starts_with('-')).collect();
     let number = |at: usize, default: u64| args.get(at).and_then(|arg| arg.parse().ok()).unwrap_or(default);

@@ -45,7 +45,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         return Err(outcome.status.help().into());
     }
 
-    let rate = Percent::parse("0.05").ok_or("a rate in per cent")?;
+    let rate = Percent::parse("0.05").ok_or("invalid percentage rate")?;
     let terms = SpecifiedTerms { rate: Some(Rate::daily(rate)), periods: Some(5), ..SpecifiedTerms::default() };
     let opening = Opening {
         product_id: 101,
@@ -75,7 +75,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         outcomes.all_created()?;
     }
 
-    let loan = ledger.lookup_loans(&[5])?.remove(0).ok_or("the loan was paid out")?;
+    let loan = ledger.lookup_loans(&[5])?.remove(0).ok_or("the disbursed loan was not found")?;
     for row in &loan.rows {
         let (due, owed) = (row.due.total(), row.outstanding().total());
         println!("{}: {} fen due, {} fen still owed", row.due_on, due.get(), owed.get());

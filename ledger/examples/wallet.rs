@@ -66,7 +66,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     );
 
     for (name, found) in ["cash", "Anna", "shop"].iter().zip(ledger.lookup_accounts(&[CASH, ANNA, SHOP])?) {
-        let account = found.ok_or("every account was opened")?;
+        let account = found.ok_or("an opened account was not found")?;
         println!("{name}: {} fen in, {} fen out", account.credits_posted, account.debits_posted);
     }
     Ok(())

@@ -59,7 +59,7 @@ impl Ledger {
     /// other control character.
     pub fn actor(&self, name: &str) -> LedgerResult<Actor<'_>> {
         if name.is_empty() || name.len() > NAME_MAX || name.chars().any(char::is_control) {
-            let reason = format!("an actor's name has 1 to {NAME_MAX} bytes in one line");
+            let reason = format!("an actor name must be 1 to {NAME_MAX} bytes on a single line");
             return Err(LedgerError::Unreadable(Arc::from(reason)));
         }
         Ok(Actor { ledger: self, name: Arc::from(name) })
@@ -223,7 +223,7 @@ pub fn requested_by(history: &impl Past, ids: &[TransferId]) -> LedgerResult<Vec
     Ok(names)
 }
 
-#[allow(clippy::needless_pass_by_value, reason = "as `map_err` hands it over")]
+#[allow(clippy::needless_pass_by_value, reason = "`map_err` passes the error by value")]
 fn corrupt_history(error: fen_store::journal::JournalError) -> LedgerError {
     LedgerError::Damaged(error_message(&error))
 }

@@ -220,7 +220,7 @@ impl Apply {
     /// cannot be rebuilt without it.
     fn recover_from_panic(&mut self, panic: Box<dyn Any + Send>) {
         let Some(failed) = self.progress.applying.take() else { resume_unwind(panic) };
-        tracing::error!("entry {} of the log failed: {}", failed.index, panic_message(&*panic));
+        tracing::error!("log entry {} failed: {}", failed.index, panic_message(&*panic));
         let rebuilt = self.drain_background_work().and_then(|()| self.recoverer.rebuild(failed.index));
         let Rebuilt { shard, reply, replayed_bytes, unsealed } = match rebuilt {
             Ok(rebuilt) => rebuilt,
@@ -254,7 +254,7 @@ impl Apply {
                 Ok(Notification::CheckpointDone) => self.progress.checkpoint_is_running = false,
                 Ok(Notification::StorageFailed(error)) => return Err(error),
                 Err(_timeout) if self.disk_space.is_closing() => {
-                    return Err(LedgerError::Stopped(Arc::from("it is being closed: open it again")));
+                    return Err(LedgerError::Stopped(Arc::from("the ledger is closing: open it again")));
                 }
                 Err(_timeout) => {}
             }

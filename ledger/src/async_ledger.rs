@@ -54,7 +54,7 @@ impl QueryPool {
             }
         }
         let send_result = self.sender.send(query_fn);
-        debug_assert!(send_result.is_ok(), "the ledger itself can take it");
+        debug_assert!(send_result.is_ok(), "the ledger holds a receiver, so sending cannot fail");
         Ok(())
     }
 }

@@ -210,7 +210,7 @@ impl Recount {
                 | Applied::Caller(_)
                 | Applied::Grants(_),
             ) => {}
-            Err(message) => self.record_error(format!("the non-money record of {}: {message}", non_money.stamp)),
+            Err(message) => self.record_error(format!("non-money record at {}: {message}", non_money.stamp)),
         }
     }
 
@@ -227,7 +227,7 @@ impl Recount {
         let (Some(debit), Some(credit)) =
             (slot_of(record.debit_account_id), slot_of(record.credit_account_id))
         else {
-            self.record_error(format!("transfer {} moves an account that is not in the book", record.id));
+            self.record_error(format!("transfer {} refers to an account that is not in the book", record.id));
             return;
         };
         if record.flags.contains(TransferFlags::EXPIRY) {
@@ -235,7 +235,7 @@ impl Recount {
         } else {
             self.audit.transfers += 1;
             if record.timestamp.get() <= self.last_transfer_timestamp {
-                self.record_error(format!("transfer {} does not bear a later stamp than the one before", record.id));
+                self.record_error(format!("transfer {} does not have a later timestamp than the previous one", record.id));
             }
             self.last_transfer_timestamp = record.timestamp.get();
         }
@@ -245,7 +245,7 @@ impl Recount {
     }
 
     fn add(&mut self, record: &Transfer, [debit, credit]: [AccountSlot; 2]) -> Result<(), &'static str> {
-        const OVERFLOWS: &str = "a balance passes 128 bits";
+        const OVERFLOWS: &str = "a balance overflows 128 bits";
         const UNKNOWN: &str = "it ends a reservation that is not open";
         const OVER_RELEASED: &str = "it releases more than is reserved";
         let plus = |balance: &mut Amount, amount: Amount| match balance.checked_add(amount) {
@@ -304,7 +304,7 @@ impl Recount {
                 unverified += 1;
             } else if recomputed != account.balances() {
                 let message = format!(
-                    "account {}: the book says {}, its entries add up to {}",
+                    "account {}: the book has {}, but its entries add up to {}",
                     account.id,
                     format_balances(&account.balances()),
                     format_balances(&recomputed)
@@ -314,7 +314,7 @@ impl Recount {
             let recorded_limit = self.limits.get(&account.id).copied().unwrap_or_default();
             if recorded_limit != book.accounts().limit(slot) && self.lost.is_empty() {
                 let message = format!(
-                    "account {}: its limit is {}, history tells {recorded_limit}",
+                    "account {}: its limit is {}, but history shows {recorded_limit}",
                     account.id,
                     book.accounts().limit(slot)
                 );
@@ -329,8 +329,8 @@ impl Recount {
             self.check_pendings(book);
         } else {
             self.record_error(format!(
-                "limits, open reservations and the balances of {unverified} accounts rest on what cannot be read, and were not \
-                 added up; all else was"
+                "limits, open reservations and the balances of {unverified} accounts depend on \
+                 unreadable records and were not verified; everything else was"
             ));
         }
         self.check_ledgers();
@@ -409,7 +409,7 @@ impl Shard {
     /// Runs the complete audit in one call.
     pub fn audit(&self) -> Audit {
         let result = self.audit_sums().check_loans(|first| Ok(self.audit_lives(first)));
-        result.expect("a look at the books in hand does not fail")
+        result.expect("auditing a directly held shard cannot fail")
     }
 
     /// Checks up to [`LIVES`] loans in order of creation, starting at `first`, and reports those that do not

@@ -75,11 +75,11 @@ impl Body {
             Body::Agreements(body) => AgreementCommand::decode(body).map(drop),
             Body::Batch(body) => BatchOrder::decode(body).map(drop),
             Body::Behave(version) if *version > Behaviour::NEWEST => Err(format!(
-                "this release knows version {} of the rules at most, not {version}",
+                "this release supports behaviour versions up to {}, not {version}",
                 Behaviour::NEWEST
             )),
             Body::Caller(name) if name.len() > NAME_MAX => {
-                Err(format!("a caller's name has {NAME_MAX} bytes at most, not {}", name.len()))
+                Err(format!("a caller name may have at most {NAME_MAX} bytes, not {}", name.len()))
             }
             Body::Accounts(_)
             | Body::Transfers(_)

@@ -11,12 +11,12 @@ use fen_book::{
     OpeningStatus, Outcome, Receipt, Reply, SetLimitStatus, Timestamp, Transfer,
 };
 
-const WRONG_REPLY: &str = "a command is answered in its own kind";
+const WRONG_REPLY: &str = "the reply type matches the command";
 
 /// A command for the log, or an immediate reply for a product that the log cannot encode.
 type Prepared = Result<Body, Reply>;
 
-#[expect(clippy::unnecessary_wraps, reason = "all rows of the table below have one form")]
+#[expect(clippy::unnecessary_wraps, reason = "all rows of the table below have the same signature")]
 fn plain(body: Body, _now: impl Fn() -> Timestamp) -> Prepared {
     Ok(body)
 }

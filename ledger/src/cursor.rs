@@ -66,12 +66,12 @@ impl Cursor {
     pub(crate) fn check(&self, account_id: AccountId, direction: Direction) -> LedgerResult<()> {
         if self.account_id != account_id {
             let reason =
-                format!("it is of account {}, and account {account_id} is asked for", self.account_id);
+                format!("it belongs to account {}, but the query is for account {account_id}", self.account_id);
             return Err(cursor_error(&reason));
         }
         if self.direction != direction {
             let (cursor_order, query_order) = (self.direction.description(), direction.description());
-            return Err(cursor_error(&format!("it is of a statement {cursor_order}, and this one is {query_order}")));
+            return Err(cursor_error(&format!("it belongs to a statement sorted {cursor_order}, but this one is sorted {query_order}")));
         }
         Ok(())
     }
@@ -86,10 +86,10 @@ impl Cursor {
         match record.filter(is_match) {
             Some(_) => Ok(()),
             None if record.is_some() => Err(cursor_error(&format!(
-                "it is from another ledger or shard: record {number} here is another one"
+                "it is from another ledger or shard: record {number} is a different record here"
             ))),
             None => Err(cursor_error(&format!(
-                "it is from another ledger or shard: record {number}, where it stands, is not in this one"
+                "it is from another ledger or shard: record {number} does not exist here"
             ))),
         }
     }
@@ -117,17 +117,17 @@ impl FromStr for Cursor {
 
     fn from_str(text: &str) -> LedgerResult<Self> {
         let malformed =
-            || cursor_error(&"it is not a cursor of a statement: give the text of `next` as it was given");
+            || cursor_error(&"it is not a statement cursor: pass the value of `next` unchanged");
         let bytes = HEXLOWER_PERMISSIVE.decode(text.as_bytes()).map_err(|_| malformed())?;
         if bytes.len() != BYTES {
             return Err(malformed());
         }
         let (body, checksum) = bytes.split_at(BODY_BYTES);
         if crc32c::crc32c(body).to_be_bytes() != *checksum {
-            return Err(cursor_error(&"a digit of it was changed: give the text of `next` as it was given"));
+            return Err(cursor_error(&"its checksum does not match: pass the value of `next` unchanged"));
         }
         if body[0] != VERSION || body[1] > 1 {
-            return Err(cursor_error(&"it was given by a newer release: use that one"));
+            return Err(cursor_error(&"it was issued by a newer release: use that release"));
         }
         let read_u64 = |offset: usize| body[offset..].first_chunk::<8>().map_or(0, |bytes| u64::from_be_bytes(*bytes));
         let account = body[2..].first_chunk::<16>().map_or(0, |bytes| u128::from_be_bytes(*bytes));

@@ -240,7 +240,7 @@ impl Durable {
     ) -> LedgerResult<Result<oneshot::Receiver<LedgerResult<Reply>>, Body>> {
         let (reply, receiver) = oneshot::channel();
         let submissions =
-            self.submissions.as_ref().expect("submissions are open until the ledger is dropped");
+            self.submissions.as_ref().expect("the submission queue is open until the ledger is dropped");
         match submissions.try_send(Submission { body, actor, reply }) {
             Ok(()) => {
                 self.commands.fetch_add(1, Ordering::Relaxed);
@@ -259,7 +259,7 @@ impl Durable {
     ) -> LedgerResult<oneshot::Receiver<LedgerResult<Reply>>> {
         let (reply, receiver) = oneshot::channel();
         let submissions =
-            self.submissions.as_ref().expect("submissions are open until the ledger is dropped");
+            self.submissions.as_ref().expect("the submission queue is open until the ledger is dropped");
         submissions.send(Submission { body, actor, reply }).map_err(|_| self.stop.error())?;
         self.commands.fetch_add(1, Ordering::Relaxed);
         Ok(receiver)

@@ -13,13 +13,13 @@ pub enum LedgerError {
     #[error("the ledger has stopped: {0}")]
     Stopped(Arc<str>),
     /// The disk is full. The command was not applied and can be retried.
-    #[error("the disk is full: {0}; make room and send the same command again")]
+    #[error("the disk is full: {0}; free up space and retry the same command")]
     DiskFull(Arc<str>),
     /// Part of the history is corrupt. The rest is still readable.
     #[error("history cannot be read: {0}")]
     Damaged(Arc<str>),
     /// The cursor is not valid for this query. The message gives the reason.
-    #[error("the cursor is refused: {0}")]
+    #[error("invalid cursor: {0}")]
     Cursor(Arc<str>),
     /// The command has too many events.
     #[error("{count} events in one command; at most {max} are allowed: send them in several commands")]
@@ -39,10 +39,10 @@ pub enum LedgerError {
     },
     /// The command is malformed or fails an assertion in this release. Nothing was applied, and the ledger
     /// keeps running.
-    #[error("this command cannot be carried out: {0}")]
+    #[error("cannot execute this command: {0}")]
     Unreadable(Arc<str>),
     /// Only an in-memory ledger's clock can be advanced manually.
-    #[error("only an in-memory ledger's clock can be moved: a durable one follows the machine's")]
+    #[error("only an in-memory ledger's clock can be advanced: a durable ledger uses the system clock")]
     ClockIsNotOurs,
     /// The clock would exceed the maximum timestamp.
     #[error("the clock cannot move past 2^63 - 1 nanoseconds")]

@@ -272,7 +272,7 @@ impl<'a> Export<'a> {
     }
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "it is handed over by map_err")]
+#[expect(clippy::needless_pass_by_value, reason = "`map_err` passes the error by value")]
 fn corrupt_history(error: fen_store::journal::JournalError) -> LedgerError {
     LedgerError::Damaged(error_message(&error))
 }

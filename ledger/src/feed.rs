@@ -74,7 +74,7 @@ impl FromStr for FeedPosition {
             (Some(Ok(records)), Some(Ok(accounts)), Some(Ok(timestamp)), None) => {
                 Ok(Self { records, accounts, timestamp: Timestamp::new(timestamp) })
             }
-            _ => Err(cursor_error(&"it is not a position of a feed: give the text as it was given")),
+            _ => Err(cursor_error(&"not a valid feed position: pass the text exactly as it was returned")),
         }
     }
 }
@@ -96,7 +96,7 @@ pub struct FeedRequest {
 
 // The tail records read from the book can hold any complete non-money record, so a page that starts with one
 // can always return it.
-const _: () = assert!(NON_MONEY_RECORDS_MAX < 8_189, "a non-money record fits a page");
+const _: () = assert!(NON_MONEY_RECORDS_MAX < 8_189, "a non-money record fits in a page");
 
 /// One change in the feed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -346,7 +346,7 @@ impl PageBuilder {
             Some(gap) if gap.records.end == records.start => gap.records.end = records.end,
             Some(gap) if gap.records.start == records.end => gap.records.start = records.start,
             _ => {
-                let reason = Arc::from("the rest of what they tell is missing");
+                let reason = Arc::from("they are part of a non-money record whose other parts are missing");
                 self.output.gaps.push(Gap { records, reason });
             }
         }
@@ -392,7 +392,7 @@ fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest)
     let from = request.from;
     let foreign_position = |detail: &str| Err(cursor_error(&format!("it is from another ledger or shard: {detail}")));
     if from.records > records || from.accounts > accounts {
-        return foreign_position("it counts more than has happened in this one");
+        return foreign_position("it is beyond the end of this ledger's history");
     }
     if !from.timestamp.is_zero() && tail_page.last_opened != Some(from.timestamp) {
         let last = last_before(&from);
@@ -403,7 +403,7 @@ fn finish(journal: Option<&Journal>, tail_page: TailPage, request: &FeedRequest)
             None => last.is_none(),
         };
         if is_mismatch {
-            return foreign_position("what stands before it here is something else");
+            return foreign_position("the preceding entry in this ledger is different");
         }
     }
     let has_all_accounts = from.accounts + to_u64(tail_page.accounts.len()) == accounts;

@@ -42,26 +42,27 @@ fn parse(text: &str) -> LedgerResult<Format> {
     let version = lines.next().and_then(|line| line.strip_prefix("fen ledger, format "));
     let identity = lines.next().and_then(|line| line.strip_prefix("identity "));
     let (Some(version), Some(identity)) = (version, identity) else {
-        return Err(open_error(&"its FORMAT file is not one of Fen's: is this the right directory?"));
+        return Err(open_error(&"its FORMAT file was not written by Fen: is this the right directory?"));
     };
     match version.trim().parse::<u32>() {
         Ok(VERSION) => {}
         Ok(version) if version < VERSION => {
             let text = format!(
-                "it has format {version}, of an older release than this one, which reads {VERSION}: export it with the \
-                 release that wrote it (fen export), and import that"
+                "it has format {version} from an older release, but this release reads format \
+                 {VERSION}: export it with the release that wrote it (fen export), and import the \
+                 result"
             );
             return Err(open_error(&text));
         }
         Ok(version) => {
             let text =
-                format!("it has format {version}, this release knows up to {VERSION}: use a newer release");
+                format!("it has format {version}, but this release supports up to {VERSION}: use a newer release");
             return Err(open_error(&text));
         }
-        Err(_) => return Err(open_error(&format!("its FORMAT file names no version: {version:?}"))),
+        Err(_) => return Err(open_error(&format!("its FORMAT file has an invalid version: {version:?}"))),
     }
     let identity = u64::from_str_radix(identity.trim(), 16)
-        .map_err(|_| open_error(&format!("its FORMAT file names no identity: {identity:?}")))?;
+        .map_err(|_| open_error(&format!("its FORMAT file has an invalid identity: {identity:?}")))?;
     Ok(Format { identity })
 }
 

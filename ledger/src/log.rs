@@ -119,7 +119,7 @@ impl Log {
     /// [`Body::Pulse`], keep the log readable by an older release.
     fn stage(&mut self, submission: Submission, staged: &mut Vec<Logged>) -> LedgerResult<()> {
         if self.disk_space.has_waiters() {
-            send_reply(submission.reply, Err(LedgerError::DiskFull(Arc::from("history cannot be written"))));
+            send_reply(submission.reply, Err(LedgerError::DiskFull(Arc::from("cannot write history"))));
             return Ok(());
         }
         if let Some(error) = self.skipped.rejection(&submission.body) {
@@ -135,7 +135,7 @@ impl Log {
         if self.current_caller != submission.actor {
             let name = submission.actor.as_deref().unwrap_or_default().to_owned();
             if !self.stage_prefix(Body::Caller(name), staged)? {
-                send_reply(submission.reply, Err(LedgerError::DiskFull(Arc::from("it cannot be written who asks"))));
+                send_reply(submission.reply, Err(LedgerError::DiskFull(Arc::from("cannot write the caller's name to the log"))));
                 return Ok(());
             }
             self.current_caller.clone_from(&submission.actor);

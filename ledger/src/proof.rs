@@ -410,7 +410,7 @@ impl<'a> RecordTree<'a> {
             let tree = match (self.tail.chunk(number), self.journal) {
                 (Some(records), _) => PerfectTree::new(leaves(records)),
                 (None, Some(journal)) => journal.record_tree(number).map_err(corruption_error)?,
-                (None, None) => unreachable!("a ledger in memory keeps all of its chunks"),
+                (None, None) => unreachable!("an in-memory ledger retains all of its chunks"),
             };
             if self.trees.len() == TREES_MAX {
                 self.trees.pop_first();
@@ -421,7 +421,7 @@ impl<'a> RecordTree<'a> {
     }
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "it is handed over by map_err")]
+#[expect(clippy::needless_pass_by_value, reason = "map_err passes it by value")]
 fn corruption_error(error: fen_store::journal::JournalError) -> LedgerError {
     LedgerError::Damaged(error_message(&error))
 }
@@ -444,6 +444,6 @@ impl Subtrees for RecordTree<'_> {
         if level == CHUNK_LEVEL {
             return self.chunk_root(chunk);
         }
-        Ok(self.tree_of(chunk)?.whole(level, offset).expect("a whole tree has all of its subtrees"))
+        Ok(self.tree_of(chunk)?.whole(level, offset).expect("a complete tree contains all of its subtrees"))
     }
 }

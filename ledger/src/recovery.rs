@@ -144,7 +144,7 @@ impl Recoverer {
             let Restored { store, shard, newest_was_corrupt } = restore(&self.disk, &self.journal)?;
             if newest_was_corrupt {
                 return Err(LedgerError::Stopped(Arc::from(
-                    "the newest checkpoint is damaged: open the ledger again",
+                    "the newest checkpoint is corrupt: reopen the ledger",
                 )));
             }
             let mut replay = LogReplay::of(shard, &self.skipped, suspect);
@@ -164,7 +164,7 @@ impl Recoverer {
                     let LogReplay { shard, reply, replayed_bytes, .. } = replay;
                     let reply = reply.filter(|_| shard.applied() == entry);
                     let reply =
-                        reply.ok_or_else(|| LedgerError::Stopped(Arc::from("the log ends before its end")))?;
+                        reply.ok_or_else(|| LedgerError::Stopped(Arc::from("the log ended before the entry to be replayed")))?;
                     return Ok(Rebuilt { shard, reply, replayed_bytes, unsealed });
                 }
                 Err(panic) => suspect = self.handle_failure(replay, &*panic)?,
@@ -177,7 +177,7 @@ impl Recoverer {
     fn handle_failure(&self, replay: LogReplay<'_>, panic: &(dyn Any + Send)) -> LedgerResult<Option<u64>> {
         let reason = panic_message(panic);
         if !replay.is_applying {
-            return Err(LedgerError::Open(Arc::from(format!("a rule of the books was broken: {reason}"))));
+            return Err(LedgerError::Open(Arc::from(format!("a ledger invariant was violated: {reason}"))));
         }
         let book = replay.shard.book();
         let Some(failed) = replay.suspect_entry else { return Ok(Some(replay.shard.applied().get() + 1)) };
@@ -281,7 +281,7 @@ fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restore
     let (error, is_corruption) = match (restored, newest) {
         (Ok(shard), Ok(store)) => return Ok(Restored { store, shard, newest_was_corrupt: false }),
         (Err(error), newest) => (error, is_corruption(newest)),
-        (Ok(_), Err(_)) => unreachable!("a checkpoint that did not open is not restored"),
+        (Ok(_), Err(_)) => unreachable!("a checkpoint that failed to open cannot have been restored"),
     };
     let generations = PageStore::generations(disk.as_ref(), path).unwrap_or_default();
     let previous = generations.iter().rev().nth(1).filter(|_| is_corruption);
@@ -292,7 +292,7 @@ fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restore
         Some(Restored { store, shard, newest_was_corrupt: true })
     });
     if restored.is_some() {
-        tracing::warn!("{error}; going on from the checkpoint before it, and a longer replay");
+        tracing::warn!("{error}; falling back to the previous checkpoint and a longer replay");
     }
     restored.ok_or(error)
 }

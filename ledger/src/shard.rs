@@ -124,7 +124,8 @@ impl Shard {
         })?;
         if header.version != CHECKPOINT_VERSION {
             return Err(open_error(&format!(
-                "the checkpoint has layout {}, this release knows {CHECKPOINT_VERSION}: use the release that wrote it",
+                "the checkpoint has layout {}, but this release supports {CHECKPOINT_VERSION}: use \
+                 the release that wrote it",
                 header.version
             )));
         }
@@ -204,7 +205,7 @@ impl Shard {
     /// Returns [`LedgerError::Stopped`] if history that the command refers to cannot be read, because the
     /// node must not guess.
     pub fn apply(&mut self, index: LogIndex, command: &Command<'_>, timestamp: Timestamp) -> LedgerResult<Reply> {
-        assert!(index.get() == self.applied.get() + 1, "entries are applied in order, none left out");
+        assert!(index.get() == self.applied.get() + 1, "entries must be applied in order without gaps");
         let prefetch = self.prefetch(command)?;
         let first = self.book.tail().next_number();
         let reply = self.book.apply(command, timestamp, &prefetch);
@@ -307,7 +308,7 @@ impl Shard {
 
     /// Evicts a chunk that the journal has sealed.
     pub fn chunk_is_sealed(&mut self, number: u32) {
-        assert!(self.journal.chunks() > number, "a chunk is let go only when the journal has it");
+        assert!(self.journal.chunks() > number, "a chunk must be sealed before it is evicted");
         self.book.forget_chunk(number);
     }
 

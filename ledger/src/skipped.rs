@@ -174,7 +174,8 @@ impl SkippedList {
 pub(crate) fn failure_error(listed: &SkippedCommand) -> LedgerError {
     let SkippedCommand { entry, op, reason, .. } = listed;
     LedgerError::Unreadable(Arc::from(format!(
-        "{op} fails an assertion of this release ({reason}); nothing of it was done, and entry {entry} of the log is passed over"
+        "{op} fails an assertion in this release ({reason}); it had no effect, and log entry {entry} \
+         is skipped"
     )))
 }
 
@@ -191,9 +192,9 @@ fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
     let text = String::from_utf8_lossy(&text);
     let mut lines = text.lines();
     if lines.next() != Some(HEADER) {
-        return Err(open_error(&"it is not a list of this release: use a newer one"));
+        return Err(open_error(&"unsupported format: use a newer release"));
     }
-    let line = |line| SkippedCommand::from_line(line).ok_or_else(|| open_error(&format!("cannot read {line:?}")));
+    let line = |line| SkippedCommand::from_line(line).ok_or_else(|| open_error(&format!("cannot parse {line:?}")));
     lines.map(line).collect()
 }
 

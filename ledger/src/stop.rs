@@ -34,7 +34,7 @@ impl StopReason {
         let (reason, _timeout) = waited.unwrap_or_else(PoisonError::into_inner);
         reason
             .clone()
-            .unwrap_or_else(|| LedgerError::Stopped(Arc::from("it is closed, and its threads have ended")))
+            .unwrap_or_else(|| LedgerError::Stopped(Arc::from("it was closed and its threads have exited")))
     }
 }
 
@@ -44,7 +44,7 @@ pub(crate) fn spawn(name: &str, stop: &StopReason, run: impl FnOnce() + Send + '
     let guarded_run = move || {
         if let Err(panic) = catch_unwind(AssertUnwindSafe(run)) {
             stop.record(LedgerError::Stopped(Arc::from(format!(
-                "a rule of the books was broken: {}",
+                "a ledger invariant was violated: {}",
                 panic_message(&*panic)
             ))));
         }
@@ -56,14 +56,14 @@ pub(crate) fn spawn(name: &str, stop: &StopReason, run: impl FnOnce() + Send + '
 /// Runs caller-supplied code and converts a panic into an error.
 pub(crate) fn catch_panic<T>(query: impl FnOnce() -> T) -> LedgerResult<T> {
     catch_unwind(AssertUnwindSafe(query)).map_err(|panic| {
-        LedgerError::Unreadable(Arc::from(format!("the question itself has panicked: {}", panic_message(&*panic))))
+        LedgerError::Unreadable(Arc::from(format!("the query panicked: {}", panic_message(&*panic))))
     })
 }
 
 /// Returns the message of a panic.
 pub(crate) fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let text = panic.downcast_ref::<&str>().copied();
-    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("no words were left")
+    text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("no panic message")
 }
 
 #[cfg(test)]
@@ -82,6 +82,6 @@ mod tests {
         assert!(stop.error().to_string().contains("debits equal credits"));
         thread.unwrap().join().unwrap();
         stop.record(LedgerError::ClockAtItsEnd);
-        assert!(stop.error().to_string().contains("debits equal credits"), "the first reason stays");
+        assert!(stop.error().to_string().contains("debits equal credits"), "the first reason is retained");
     }
 }

@@ -63,9 +63,9 @@ impl std::str::FromStr for Total {
 
     /// Parses decimal digits, as written by `Display`.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        const TOO_LARGE: &str = "more than 256 bits";
+        const TOO_LARGE: &str = "the total exceeds 256 bits";
         if text.is_empty() || !text.bytes().all(|digit| digit.is_ascii_digit()) {
-            return Err("a total is decimal digits");
+            return Err("a total must consist of decimal digits");
         }
         let mut total = Self::default();
         for digit in text.bytes() {

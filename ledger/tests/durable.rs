@@ -1,6 +1,6 @@
 //! An on-disk ledger has the same state after it is closed and reopened, with or without a checkpoint.
 
-#![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
@@ -77,11 +77,11 @@ fn reopened_ledger_has_the_same_state() {
 
         let ledger = Ledger::open_with(directory.path(), &options(checkpoint_bytes)).unwrap();
         let from_checkpoint = ledger.recovery().checkpoint_index > 0;
-        assert_eq!(from_checkpoint, checkpoint_bytes < 1 << 30, "a checkpoint was made when it was due");
+        assert_eq!(from_checkpoint, checkpoint_bytes < 1 << 30, "a checkpoint was written when due");
         assert_eq!(ledger.digest().unwrap(), digest);
         assert_eq!(ledger.audit().unwrap(), audit);
         fill(&ledger, 1..30_000).unwrap();
-        assert_eq!(ledger.digest().unwrap(), digest, "what was sent again changed nothing");
+        assert_eq!(ledger.digest().unwrap(), digest, "resending changed nothing");
     }
 }
 
@@ -100,8 +100,8 @@ fn clean_close_leaves_little_to_replay() {
     let digest = ledger.digest().unwrap();
     drop(ledger);
     assert!(replayed(directory.path(), 32 << 20) > 0);
-    assert!(replayed(directory.path(), 16 << 20) > 0, "so little was left to the log");
-    assert_eq!(replayed(directory.path(), 16 << 20), 0, "also who has only read writes a checkpoint");
+    assert!(replayed(directory.path(), 16 << 20) > 0, "a log this small is left for replay");
+    assert_eq!(replayed(directory.path(), 16 << 20), 0, "closing writes a checkpoint even after only reads");
     assert_eq!(Ledger::open(directory.path()).unwrap().digest().unwrap(), digest);
 }
 
@@ -261,7 +261,7 @@ fn examples_run_and_are_idempotent() {
             let output = std::process::Command::new(programs.join(example)).arg(ledger_dir).output().unwrap();
             let stdout = String::from_utf8_lossy(&output.stdout);
             let errors = String::from_utf8_lossy(&output.stderr);
-            assert!(output.status.success() && stdout.contains(expected), "{example}, {run} time: {stdout}{errors}");
+            assert!(output.status.success() && stdout.contains(expected), "{example}, {run} run: {stdout}{errors}");
         }
     }
 }

@@ -1,7 +1,7 @@
 //! An export contains each record in its range exactly once, whether sealed or in memory, and sums to the
 //! trial balance.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_ledger::export::{ExportRequest, ExportLine, RecordKind};
 use fen_ledger::{

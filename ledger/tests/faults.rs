@@ -1,5 +1,5 @@
 //! Tests a ledger on a disk that fills up or corrupts data.
-#![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_ledger::{
     Account, AccountId, Amount, Code, CreateTransferStatus, LedgerError, Ledger, LedgerCode, Options, SystemClock,
@@ -68,7 +68,7 @@ fn post_until_checkpoint(disk: &MemoryDisk, ledger: &Ledger, mut id: u128) -> u1
             return id;
         }
     }
-    panic!("a checkpoint is due after a megabyte");
+    panic!("no checkpoint was written, although one is due after a megabyte");
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn checkpoint_survives_a_full_disk() {
     post(&ledger, 4_000..10_000, ACCOUNTS);
     post(&ledger, 10_000..30_000, 10);
     assert_eq!(generation(&disk), 0);
-    assert_eq!(ledger.audit().unwrap().faults, Vec::<String>::new(), "reading goes on");
+    assert_eq!(ledger.audit().unwrap().faults, Vec::<String>::new(), "reads still work");
     disk.set_capacity(None);
     let next = post_until_checkpoint(&disk, &ledger, 30_000);
     post_until_checkpoint(&disk, &ledger, next);
@@ -126,14 +126,14 @@ fn full_disk_rejects_writes_serves_reads_and_recovers() {
             Err(error) => break error,
         }
         next += 8_000;
-        assert!(next < 2_000_000, "history needs room long before that");
+        assert!(next < 2_000_000, "history should have run out of disk space by now");
     };
     assert!(matches!(rejected, LedgerError::DiskFull(_)), "{rejected}");
     let payer = ledger.lookup_accounts(&[AccountId::new(1)]).unwrap()[0].unwrap();
     assert_eq!(
         payer.debits_posted,
         Amount::new(next - 1),
-        "what was answered, and nothing of what was refused"
+        "only acknowledged transfers were applied"
     );
     disk.set_capacity(None);
     let deadline = Instant::now() + CHECKPOINT_TIMEOUT;
@@ -143,7 +143,7 @@ fn full_disk_rejects_writes_serves_reads_and_recovers() {
             result => break result.unwrap(),
         }
     };
-    assert_eq!(status, CreateTransferStatus::Created, "the same command is taken now");
+    assert_eq!(status, CreateTransferStatus::Created, "the same command is now accepted");
     let digest = ledger.digest().unwrap();
     drop(ledger);
     assert_eq!(open(&disk).unwrap().digest().unwrap(), digest);

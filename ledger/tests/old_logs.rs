@@ -1,6 +1,6 @@
 //! Logs as written by release 0.1.0: without a behaviour version, and occasionally with an entry that cannot
 //! be decoded.
-#![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::command::kind;
 use fen_book::loan::command::LoanReply;
@@ -91,7 +91,7 @@ fn ledger_with_an_undecodable_entry_opens_without_loss() {
     write_log(&disk, &entries);
     for attempt in 0..2 {
         let ledger = open(&disk);
-        let [entry] = ledger.unreadable_entries() else { panic!("one entry is named") };
+        let [entry] = ledger.unreadable_entries() else { panic!("expected exactly one unreadable entry") };
         assert_eq!((entry.index, entry.kind), (2, kind::LOANS));
         assert!(entry.reason.contains("not a loan command"), "{}", entry.reason);
         assert_eq!(ledger.audit().unwrap().faults, Vec::<String>::new());
@@ -110,7 +110,7 @@ fn new_behaviour_starts_at_first_command_and_persists() {
     assert_eq!(behaviour(&ledger), Behaviour::FIRST);
     drop(ledger);
     let ledger = open(&disk);
-    assert_eq!(behaviour(&ledger), Behaviour::FIRST, "looking changes nothing");
+    assert_eq!(behaviour(&ledger), Behaviour::FIRST, "reading changes nothing");
     ledger.create_transfers(&[transfer(7)]).unwrap();
     assert_eq!(behaviour(&ledger), Behaviour::NEWEST);
     drop(ledger);
@@ -130,7 +130,7 @@ fn invalid_commands_are_rejected_before_the_log() {
     let amount = Band { min: None, max: Some(Money::new(i128::MAX)) };
     let product = Product { id: 900, ledger: CNY, amount, ..Product::default() };
     let reply = ledger.loans(&LoanCommand::PutProduct(Box::new(product))).unwrap();
-    let LoanReply::Product(reply) = reply else { panic!("a product is answered as one") };
+    let LoanReply::Product(reply) = reply else { panic!("expected a product reply") };
     assert_eq!(reply.status.name(), "amount_out_of_range");
     ledger.create_accounts(&accounts()).unwrap();
     drop(ledger);

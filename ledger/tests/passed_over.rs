@@ -1,7 +1,7 @@
 //! When a command fails an assertion, its sender gets an error, other clients continue, and every later
 //! replay skips it.
 
-#![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
@@ -66,10 +66,10 @@ fn failing_command_is_skipped_without_affecting_others() {
     let tickets = [2, FAILING_ID, 3, 4].map(|id| ledger.submit(Body::Transfers(vec![transfer(id)])).unwrap());
     let [before, failed, after, last] = tickets.map(fen_ledger::Ticket::wait);
     let Err(LedgerError::Unreadable(reason)) = failed else {
-        panic!("its sender hears that it failed: {failed:?}")
+        panic!("the sender should get an error: {failed:?}")
     };
     assert!(reason.contains("a planted failure"), "{reason}");
-    assert!([before, after, last].iter().all(Result::is_ok), "all others go on");
+    assert!([before, after, last].iter().all(Result::is_ok), "all other commands succeed");
     assert_eq!(paid(&ledger), 4);
     let listed = ledger.passed_over();
     assert_eq!(ops(&listed), ["create_transfers"]);
@@ -130,7 +130,7 @@ fn checkpoints_continue_after_a_failure_during_one() {
     assert_eq!(paid(&ledger), count);
     drop(ledger);
     let generations = fen_store::checkpoint::PageStore::generations(&disk, Path::new("checkpoint")).unwrap();
-    assert!(!generations.is_empty(), "checkpoints are made");
+    assert!(!generations.is_empty(), "checkpoints are written");
     let ledger = open(&disk);
     assert_eq!(paid(&ledger), count);
     assert_eq!(ledger.audit().unwrap().faults, Vec::<String>::new());
@@ -164,13 +164,13 @@ fn day_end_quarantines_only_the_failing_loan() {
     let through = date("2026-02-10");
     let closed = loop {
         let reply = ledger.loans(&LoanCommand::DayEnd { through, loans_max: 0 }).unwrap();
-        let LoanReply::DayEnd(reply) = reply else { panic!("a day-end is answered") };
+        let LoanReply::DayEnd(reply) = reply else { panic!("expected a day-end reply") };
         if reply.is_done {
             break reply;
         }
     };
     assert_eq!((closed.outcome.status, closed.business_date), (LoanStatus::Created, date("2026-02-11")));
-    let [listed] = &ledger.passed_over()[..] else { panic!("one loan is set aside") };
+    let [listed] = &ledger.passed_over()[..] else { panic!("expected exactly one quarantined loan") };
     assert_eq!((listed.op.as_str(), listed.set_aside.map(|(_, id)| id)), ("day_end", Some(FAILING_ID)));
     // The other loans were billed on 1 February.
     let digest = ledger.digest().unwrap();

@@ -1,7 +1,7 @@
 //! Digests and proofs of a whole ledger. Sealed and in-memory records form one tree, which is the same after
 //! a restart and for an in-memory ledger. Proofs are verified by the crate that has no ledger dependency.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_ledger::proof::Content;
 use fen_ledger::{

@@ -158,12 +158,13 @@ impl Capacity {
     /// differ in scenario or replica count.
     pub fn fitted(reports: &[RunReport]) -> LoadResult<Self> {
         let [first, ..] = reports else {
-            return Err(LoadError::Parameter("no run is given".to_owned()));
+            return Err(LoadError::Parameter("no runs were specified".to_owned()));
         };
         let kind = |report: &RunReport| (report.scenario.clone(), report.replicas);
         if let Some(other) = reports.iter().find(|report| kind(report) != kind(first)) {
             return Err(LoadError::Parameter(format!(
-                "runs of {} with {} replicas and of {} with {} are given: one model is of one kind",
+                "cannot combine runs of {} with {} replicas and of {} with {}: all runs must have \
+                 the same scenario and replica count",
                 first.scenario, first.replicas, other.scenario, other.replicas
             )));
         }
@@ -202,7 +203,7 @@ pub(crate) mod tests {
         let near = |one: f64, other: f64| (one - other).abs() < 1e-9;
         assert!(
             near(decreasing.base, 2.0) && near(decreasing.each_shard, 0.0),
-            "the mean, however many shards there are"
+            "the cost is the mean for any shard count"
         );
         // The line through 1 and 4 has intercept -2. The best fit through the origin has slope (1 x 1 + 2
         // x 4) / (1 + 4) = 1.8 per shard.

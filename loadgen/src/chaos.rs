@@ -102,7 +102,7 @@ impl OutageMonitor {
         let (target, deadline) = (self.responses.load(Ordering::Relaxed) + more, Instant::now() + TIMEOUT);
         while self.responses.load(Ordering::Relaxed) < target {
             if Instant::now() > deadline {
-                return Err(LoadError::Process("the cluster does not answer any more".to_owned()));
+                return Err(LoadError::Process("the cluster has stopped responding".to_owned()));
             }
             std::thread::sleep(POLL_INTERVAL);
         }
@@ -131,7 +131,7 @@ pub fn run(config: &ChaosConfig, program: &Path, report: &mut dyn FnMut(&str)) -
     let result = runner(config, program, run_dir.path(), report);
     if !result.as_ref().is_ok_and(|outcome| outcome.faults.is_empty()) {
         run_dir.keep();
-        report(&format!("the nodes' files, and what they had to tell, stay in {}", run_dir.path().display()));
+        report(&format!("the nodes' data and logs are retained in {}", run_dir.path().display()));
     }
     result
 }
@@ -145,7 +145,7 @@ fn runner(
     // The first node has the small disk.
     let small_disk_path = run_dir.join("node-1");
     let sandbox = config.is_sandboxed.then(|| Sandbox::new(NODES, &small_disk_path)).transpose()?;
-    let port = Layout::free_port(NODES).map_err(|error| LoadError::Process(format!("no port: {error}")))?;
+    let port = Layout::free_port(NODES).map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
     let hosts = sandbox.as_ref().map_or(Hosts::Loopback, |_| Hosts::From(sandbox::FIRST_NODE_ADDRESS));
     let layout = Layout { nodes: NODES, port, is_plaintext: sandbox.is_none(), hosts };
     let launchers = sandbox.as_ref().map(Sandbox::launchers).unwrap_or_default();
@@ -185,10 +185,10 @@ fn runner(
         stats.longest_outage = stats.longest_outage.max(outage);
         let (rounds, description) = (outcome.rounds, fault_kind.description());
         report(&format!(
-            "round {rounds}: {description}; silent for {} ms; {} transfers acknowledged so far, {}",
+            "round {rounds}: {description}; no response for {} ms; {} transfers acknowledged so far, {}",
             outage.as_millis(),
             outcome.acknowledged,
-            if outcome.faults.is_empty() { "all there once" } else { "AND THE BOOKS ARE WRONG" }
+            if outcome.faults.is_empty() { "all present exactly once" } else { "AND THE BOOKS ARE WRONG" }
         ));
     }
     Ok(outcome)

@@ -54,7 +54,7 @@ pub struct Expected {
 }
 
 fn index(number: u64) -> usize {
-    usize::try_from(number).expect("an account's number fits the address space")
+    usize::try_from(number).expect("an account number fits in usize")
 }
 
 impl Expected {
@@ -121,7 +121,7 @@ impl Expected {
         let is_wrong =
             |transfer_count: &u64| if self.is_shared { *transfer_count < self.created } else { *transfer_count != self.created };
         if let Some(transfer_count) = transfer_count.filter(is_wrong) {
-            errors.push(format!("{} transfers were acknowledged, the books hold {transfer_count}", self.created));
+            errors.push(format!("{} transfers were acknowledged, but the ledger holds {transfer_count}", self.created));
         }
         Ok(truncate_errors(errors))
     }
@@ -147,10 +147,10 @@ impl Expected {
         match found {
             Some(account) if sums.matches(&account) => None,
             Some(account) => Some(format!(
-                "account {number} holds {:?}, the answers add up to {sums:?}",
+                "account {number} has balances {:?}, but the acknowledged transfers sum to {sums:?}",
                 account.balances()
             )),
-            None => Some(format!("account {number} is not there")),
+            None => Some(format!("account {number} does not exist")),
         }
     }
 }
@@ -194,15 +194,15 @@ mod tests {
         assert_eq!(expected.compare(&ledger).unwrap(), Vec::<String>::new());
         assert!(
             rejections.counts_by_status().contains_key("exceeds_credits"),
-            "some are refused: {:?}",
+            "some transfers are rejected: {:?}",
             rejections.counts_by_status()
         );
 
         let mut lost = expected.clone();
         lost.add(5, &rejections);
-        assert!(!lost.compare(&ledger).unwrap().is_empty(), "an acknowledged batch is not in the books");
+        assert!(!lost.compare(&ledger).unwrap().is_empty(), "a lost acknowledged batch is detected");
         ledger.create_transfers(&workload.transfers(6)).unwrap();
-        assert!(!expected.compare(&ledger).unwrap().is_empty(), "a batch in the books nobody was told of");
+        assert!(!expected.compare(&ledger).unwrap().is_empty(), "an unacknowledged batch in the ledger is detected");
     }
 
     #[test]
@@ -233,6 +233,6 @@ mod tests {
         let mut expected = expected.in_shared_ledger();
         assert_eq!(expected.compare(&ledger).unwrap(), Vec::<String>::new());
         expected.add(1, &RejectionCounts::default());
-        assert!(!expected.compare(&ledger).unwrap().is_empty(), "an acknowledged batch is not in the books");
+        assert!(!expected.compare(&ledger).unwrap().is_empty(), "a lost acknowledged batch is detected");
     }
 }

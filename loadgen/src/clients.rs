@@ -90,7 +90,7 @@ impl ClientReport {
                 status.map(|status| (index, status.name()))
             };
             let rejected: Option<Vec<_>> = rejected.into_iter().map(parse_status).collect();
-            rejections.record(batch, rejected.ok_or_else(|| client_error("a status that nobody knows"))?);
+            rejections.record(batch, rejected.ok_or_else(|| client_error("unknown status"))?);
         }
         Ok(DriveResult {
             outcomes: rejections,
@@ -105,7 +105,7 @@ impl ClientReport {
 }
 
 fn client_error(message: &str) -> LoadError {
-    LoadError::Process(format!("a client process said {message}"))
+    LoadError::Process(format!("client process failed: {message}"))
 }
 
 /// Drives a load with `count` processes of `program`, each running the load's number of threads.
@@ -121,7 +121,7 @@ pub fn drive(
     watch: &dyn ProgressWatch,
 ) -> LoadResult<DriveResult> {
     let Some((addresses, certificates)) = site.addresses() else {
-        return Err(LoadError::Parameter("client processes need a cluster: say --replicas 3".to_owned()));
+        return Err(LoadError::Parameter("client processes require a cluster: use --replicas 3".to_owned()));
     };
     let count = u64::from(count);
     let task = |index: u64| ClientTask {
@@ -145,7 +145,7 @@ pub fn drive(
             })
             .collect();
         for process in processes {
-            merged.merge(process.join().map_err(|_| client_error("nothing: its watcher panicked"))??);
+            merged.merge(process.join().map_err(|_| client_error("its supervising thread panicked"))??);
         }
         Ok::<(), LoadError>(())
     })?;
@@ -161,20 +161,20 @@ struct Process {
 impl Process {
     fn start(program: &Path, task: &ClientTask) -> LoadResult<Self> {
         let error =
-            |error: std::io::Error| LoadError::Process(format!("a client cannot be started: {error}"));
+            |error: std::io::Error| LoadError::Process(format!("cannot start a client process: {error}"));
         let mut command = Command::new(program);
         command.args(["bench", "transfers", "--part", "client"]);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(error)?;
         let line = serde_json::to_string(task).map_err(|error| client_error(&error.to_string()))?;
         let input = child.stdin.take();
         let process = Self { child };
-        let mut input = input.ok_or_else(|| client_error("nothing: it has no input"))?;
+        let mut input = input.ok_or_else(|| client_error("no standard input"))?;
         writeln!(input, "{line}").map_err(error)?;
         Ok(process)
     }
 
     fn read_report(mut self, watch: &dyn ProgressWatch) -> LoadResult<ClientReport> {
-        let output = self.child.stdout.take().ok_or_else(|| client_error("nothing: it has no output"))?;
+        let output = self.child.stdout.take().ok_or_else(|| client_error("no standard output"))?;
         for line in BufReader::new(output).lines() {
             let line = line.map_err(|error| client_error(&error.to_string()))?;
             match serde_json::from_str(&line).map_err(|_| client_error(&line))? {
@@ -182,7 +182,7 @@ impl Process {
                 ClientMessage::All(report) => return Ok(*report),
             }
         }
-        Err(client_error("nothing more before its end"))
+        Err(client_error("exited without a final report"))
     }
 }
 
@@ -224,7 +224,7 @@ pub fn run_client(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadRes
     let mut line = String::new();
     std::io::stdin().read_line(&mut line).map_err(|error| client_error(&error.to_string()))?;
     let task: ClientTask =
-        serde_json::from_str(&line).map_err(|error| client_error(&format!("that its errand is none: {error}")))?;
+        serde_json::from_str(&line).map_err(|error| client_error(&format!("invalid task: {error}")))?;
     let cluster = Cluster::connect(&|| client(&task))?;
     let load = LoadConfig {
         stream: &task.workload,

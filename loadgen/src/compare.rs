@@ -48,13 +48,13 @@ fn metrics() -> [(&'static str, MetricFn); 15] {
         ("p90 ms", |report| report.latency_ms.map(|latency| latency.p90)),
         ("p99 ms", |report| report.latency_ms.map(|latency| latency.p99)),
         ("max ms", |report| report.latency_ms.map(|latency| latency.max)),
-        ("processor us each", cpu_us_per_event),
-        ("of it the clients us", client_cpu_us_per_event),
-        ("disk bytes each", |report| above_zero(report.disk_bytes_per_record)),
-        ("written bytes each", |report| report.written_bytes_per_record),
-        ("network bytes each", |report| report.network_bytes_per_record),
+        ("CPU us per event", cpu_us_per_event),
+        ("client CPU us per event", client_cpu_us_per_event),
+        ("disk bytes per event", |report| above_zero(report.disk_bytes_per_record)),
+        ("written bytes per event", |report| report.written_bytes_per_record),
+        ("network bytes per event", |report| report.network_bytes_per_record),
         ("memory MiB", |report| above_zero(crate::measure::to_f64(report.rss_bytes) / 1_048_576.0)),
-        ("memory bytes an account", |report| above_zero(report.rss_bytes_per_account)),
+        ("memory bytes per account", |report| above_zero(report.rss_bytes_per_account)),
         ("gap ms", |report| report.gap_ms),
         ("ready ms", |report| report.ready_ms),
         ("day-end ms", |report| report.day_end.map(|days| days.median_ms)),
@@ -98,9 +98,9 @@ pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, 
         ("loans", with_separators(first.loans), with_separators(second.loans)),
         ("batch", first.batch.to_string(), second.batch.to_string()),
         ("clients", first.clients.to_string(), second.clients.to_string()),
-        ("under way", first.under_way.to_string(), second.under_way.to_string()),
+        ("in flight", first.under_way.to_string(), second.under_way.to_string()),
         (
-            "ids, accounts by",
+            "ids, distribution",
             format!("{}, {}", first.ids, first.hot),
             format!("{}, {}", second.ids, second.hot),
         ),
@@ -116,7 +116,7 @@ pub fn differences(first: &RunReport, second: &RunReport) -> Vec<(&'static str, 
 pub fn check(first: &RunReport, second: &RunReport) -> LoadResult<()> {
     for (ordinal, report) in [("first", first), ("second", second)] {
         if !report.verified {
-            let message = format!("the {ordinal} report is of a run whose check failed, which has no figures");
+            let message = format!("the {ordinal} report has no metrics, because its run failed verification");
             return Err(LoadError::Parameter(message));
         }
     }

@@ -22,10 +22,10 @@ pub const EXCLUDED_COSTS: [&str; 8] = [
     "risk, fraud, anti-money-laundering, credit bureaus, regulatory reporting",
     "data warehouse, general ledger, archives, backups beyond the replicas",
     "identity, key management, security operations, audits, certification",
-    "software of others: databases, middleware, monitoring, licences",
-    "people: development, operation, support, testing",
+    "third-party software: databases, middleware, monitoring, licences",
+    "staff: development, operations, support, testing",
     "test and staging environments, a second region, spare capacity for failures",
-    "buildings, taxes, interest on what is bought, discounts for volume",
+    "buildings, taxes, financing costs, volume discounts",
 ];
 
 /// Prices and usage assumptions, read from a TOML file.
@@ -261,7 +261,7 @@ pub fn assumptions(capacity: &Capacity, prices: &Prices) -> Vec<Assumption> {
         ("measured: disk bytes per transfer", capacity.disk_per_transfer.mean, |m, _| {
             m.disk_per_transfer = m.disk_per_transfer.scaled(2.0);
         }),
-        ("measured: processor microseconds per transfer and replica", cpu, |m, _| {
+        ("measured: CPU microseconds per transfer and replica", cpu, |m, _| {
             m.cpu_per_transfer = doubled_line(m.cpu_per_transfer);
         }),
         ("price: node, yuan per year", prices.node.yuan_per_year, |_, p| p.node.yuan_per_year *= 2.0),
@@ -271,19 +271,19 @@ pub fn assumptions(capacity: &Capacity, prices: &Prices) -> Vec<Assumption> {
         ("price: network, yuan per gigabyte", prices.network_yuan_per_gigabyte, |_, p| {
             p.network_yuan_per_gigabyte *= 2.0;
         }),
-        ("node: processors", prices.node.processors, |_, p| p.node.processors *= 2.0),
+        ("node: CPUs", prices.node.processors, |_, p| p.node.processors *= 2.0),
         ("node: memory, gibibytes", prices.node.memory_gibibytes, |_, p| p.node.memory_gibibytes *= 2.0),
         ("usage: accounts", usage.accounts, |_, p| p.usage.accounts *= 2.0),
         ("usage: transfers per account and day", usage.transfers_per_account_day, |_, p| {
             p.usage.transfers_per_account_day *= 2.0;
         }),
-        ("usage: busiest hour over mean", usage.peak_over_mean, |_, p| p.usage.peak_over_mean *= 2.0),
+        ("usage: peak-to-mean ratio", usage.peak_over_mean, |_, p| p.usage.peak_over_mean *= 2.0),
         ("usage: replicas", usage.replicas, |_, p| p.usage.replicas *= 2.0),
         ("usage: retention, years", usage.retention_years, |_, p| p.usage.retention_years *= 2.0),
-        ("usage: shards on a node", usage.shards_per_node, |_, p| p.usage.shards_per_node *= 2.0),
+        ("usage: shards per node", usage.shards_per_node, |_, p| p.usage.shards_per_node *= 2.0),
     ];
     if !capacity.is_replicated {
-        all.push(("usage: processor overhead beside one node", usage.processor_overhead, |_, p| {
+        all.push(("usage: CPU overhead relative to a single node", usage.processor_overhead, |_, p| {
             p.usage.processor_overhead *= 2.0;
         }));
     }
@@ -320,7 +320,7 @@ pub fn read_prices(path: &Path) -> LoadResult<Prices> {
     ];
     for (name, value) in positive {
         if value.is_nan() || value <= 0.0 {
-            return Err(invalid(format!("{name} must be above zero (memory above what is reserved)")));
+            return Err(invalid(format!("{name} must be greater than zero (memory must exceed the reserved amount)")));
         }
     }
     Ok(prices)

@@ -133,7 +133,7 @@ impl Applicants {
                 let actual = found.map(|loan| (loan.account_id, loan.drawn.0));
                 if actual != Some((self.account(*case).to_string(), i128::from(self.amount(*case)))) {
                     mismatches.push(format!(
-                        "the loan of case {} is not as it was approved: {actual:?}",
+                        "the loan for case {} does not match its approval: {actual:?}",
                         self.id(*case)
                     ));
                 }
@@ -150,7 +150,7 @@ impl Applicants {
             for ((id, sum), found) in ids.iter().zip(sums).zip(target.accounts(&ids)?) {
                 let actual = found.map(|account| (account.credits_posted.get(), account.debits_posted.get()));
                 if actual != Some((*sum, 0)) {
-                    mismatches.push(format!("account {id} has {actual:?}, and its loans come to {sum}"));
+                    mismatches.push(format!("account {id} has {actual:?}, but its loans total {sum}"));
                 }
             }
         }

@@ -88,7 +88,7 @@ impl Deployment {
             return Ok(Self::InProcess(Ledger::open(data_dir.path())?, data_dir));
         }
         let port = Layout::free_port(plan.replicas)
-            .map_err(|error| LoadError::Process(format!("no port: {error}")))?;
+            .map_err(|error| LoadError::Process(format!("no free port: {error}")))?;
         let layout = Layout { nodes: plan.replicas, port, is_plaintext: true, hosts: Hosts::Loopback };
         let processes = LocalCluster::start(host.program, &layout.files(data_dir.path())?)?;
         let cluster = Cluster::connect_local(&processes)?;

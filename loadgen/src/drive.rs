@@ -135,11 +135,11 @@ pub(crate) fn open_all(
 fn await_opened(pending: Option<Pending>, progress: &dyn ProgressWatch) -> LoadResult<()> {
     let Some(pending) = pending else { return Ok(()) };
     let Reply::Accounts(outcomes) = pending.wait()? else {
-        return Err(LoadError::Accounts("the answer is not one to accounts".to_owned()));
+        return Err(LoadError::Accounts("unexpected response type for an account batch".to_owned()));
     };
     let rejected = outcomes.iter().find(|outcome| outcome.status != CreateAccountStatus::Created);
     if let Some(outcome) = rejected {
-        return Err(LoadError::Accounts(format!("one of them was answered {}", outcome.status.name())));
+        return Err(LoadError::Accounts(format!("an account was rejected with status {}", outcome.status.name())));
     }
     progress.done(u64::try_from(outcomes.len()).unwrap_or(u64::MAX));
     Ok(())
@@ -150,7 +150,7 @@ fn await_opened(pending: Option<Pending>, progress: &dyn ProgressWatch) -> LoadR
 /// # Errors
 /// Returns an error if the ledger fails.
 pub fn drive(target: &dyn Target, load: &LoadConfig<'_>, progress: &dyn ProgressWatch) -> LoadResult<DriveResult> {
-    assert!(load.clients > 0 && load.in_flight > 0 && load.stride > 0, "somebody sends something");
+    assert!(load.clients > 0 && load.in_flight > 0 && load.stride > 0, "clients, in-flight limit and stride must be positive");
     let drive = &Driver { target, load, progress, next: AtomicU64::new(load.first), start: Instant::now() };
     let mut total = DriveResult::default();
     std::thread::scope(|scope| {

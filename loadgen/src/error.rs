@@ -30,7 +30,7 @@ pub enum LoadError {
     #[error("{0}")]
     Parameter(String),
     /// A child process of the run failed.
-    #[error("a process of the run: {0}")]
+    #[error("benchmark process failed: {0}")]
     Process(String),
     /// The accounts of the workload could not be opened.
     #[error("the accounts could not be opened: {0}")]

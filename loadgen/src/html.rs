@@ -37,10 +37,10 @@ pub fn page(report: &RunReport) -> String {
         page += &phases(report);
     }
     if let Some(latency) = &report.latency_ms {
-        page += &latencies("Latency of a command", latency);
+        page += &latencies("Command latency", latency);
     }
     if let Some(latency) = &report.read_latency_ms {
-        page += &latencies("Latency of a read", latency);
+        page += &latencies("Read latency", latency);
     }
     if !report.disk_parts.is_empty() {
         let parts: Vec<(&str, f64)> = report
@@ -60,7 +60,7 @@ pub fn page(report: &RunReport) -> String {
 
 /// Renders a page that compares two reports side by side.
 pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
-    let mut page = head(&format!("{} against {}", escaped(&first.scenario), escaped(&second.scenario)));
+    let mut page = head(&format!("{} vs. {}", escaped(&first.scenario), escaped(&second.scenario)));
     let differences = compare::differences(first, second);
     if !differences.is_empty() {
         page += "<h2>What differed</h2>\n<table><tr><th></th><th>first</th><th>second</th></tr>\n";
@@ -83,7 +83,7 @@ pub fn comparison_page(first: &RunReport, second: &RunReport) -> String {
     page += "</table>\n";
     for (label, report) in [("first", first), ("second", second)] {
         let series: Vec<f64> = report.per_second_series.iter().map(|done| to_f64(*done)).collect();
-        let title = format!("Done in each second, {label}");
+        let title = format!("Throughput per second, {label}");
         let chart = line(&ChartLine { title: &title, unit: "/s", values: &series, step: 1.0 });
         let _infallible = writeln!(page, "<h2>{title}</h2>\n{chart}");
     }
@@ -109,7 +109,7 @@ fn summary(report: &RunReport) -> String {
     let rate = match (report.per_second, report.ready_ms) {
         (_, Some(ready)) => format!("ready after {ready:.0} ms"),
         (Some(rate), None) => format!("{} {}/s", with_separators(rate), rate_unit(report)),
-        (None, None) => "no rate: a debug build measures nothing".to_owned(),
+        (None, None) => "no rate: debug builds are not measured".to_owned(),
     };
     format!("<p class=\"rate\">{rate}</p>\n<p>Verified: {}.</p>\n", verified(report))
 }
@@ -121,7 +121,7 @@ fn over_time(report: &RunReport) -> String {
     let rates: Vec<f64> = complete_slices.iter().map(|slice| to_f64(slice.done) / step).collect();
     let max_latencies: Vec<f64> = complete_slices.iter().map(|slice| milliseconds(slice.latency_max)).collect();
     let rate = line(&ChartLine { title: "Transfers per second over time", unit: "/s", values: &rates, step });
-    let tail = line(&ChartLine { title: "Longest latency over time", unit: "ms", values: &max_latencies, step });
+    let tail = line(&ChartLine { title: "Maximum latency over time", unit: "ms", values: &max_latencies, step });
     format!(
         "<h2>Transfers per second, in tenths of a second</h2>\n{rate}\
          <h2>The longest latency in each tenth of a second</h2>\n{tail}"
@@ -136,7 +136,7 @@ fn phases(report: &RunReport) -> String {
         .map(|phase| (phase.name.as_str(), phase.per_second.map_or(0.0, to_f64)))
         .collect();
     let mut table = "<h2>Done a second, part by part</h2>\n".to_owned();
-    table += &bars("Done a second, part by part", "/s", &rates);
+    table += &bars("Throughput by phase", "/s", &rates);
     table += "<table><tr><th></th><th>done</th><th>seconds</th><th>a second</th><th>p50 ms</th><th>p99 ms</th></tr>\n";
     for phase in &report.phases {
         let latency = |percentile: fn(&Latency) -> f64| {

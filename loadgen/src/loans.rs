@@ -180,13 +180,13 @@ fn customer(number: u64) -> u128 {
 
 /// Returns the date for a zero-based day of March 2026. Day 31 is 1 April.
 pub fn day(march_offset: u64) -> Day {
-    let first = Day::from_ymd(2026, 3, 1).expect("the first of March is a day");
-    first.plus_days(i64::try_from(march_offset).unwrap_or(0)).expect("a day of that spring")
+    let first = Day::from_ymd(2026, 3, 1).expect("2026-03-01 is a valid date");
+    first.plus_days(i64::try_from(march_offset).unwrap_or(0)).expect("the date is in range")
 }
 
 /// Returns the interest rate of a loan.
 fn rate(terms: Terms) -> Rate {
-    Rate::daily(Percent::new(terms.daily_rate, 100).expect("hundredths of a per cent"))
+    Rate::daily(Percent::new(terms.daily_rate, 100).expect("a rate in basis points is valid"))
 }
 
 #[cfg(test)]
@@ -207,7 +207,7 @@ mod tests {
         assert_eq!(borrowers.terms(3), borrowers.terms(3));
         for number in 0..1_000 {
             let terms = borrowers.terms(number);
-            assert!(terms.first_instalment().total() < terms.principal, "the money lent pays the first part");
+            assert!(terms.first_instalment().total() < terms.principal, "the disbursed amount covers the first instalment");
         }
         assert_eq!(day(31), Day::from_ymd(2026, 4, 1).unwrap());
     }

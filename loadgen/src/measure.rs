@@ -131,7 +131,7 @@ pub fn disk_bytes(path: &Path) -> u64 {
 }
 
 /// Converts a count to a float for division. Counts above 2^53 lose low digits, which no report prints.
-#[allow(clippy::cast_precision_loss, reason = "reports round far above the last bit")]
+#[allow(clippy::cast_precision_loss, reason = "reports round to far less precision than f64 has")]
 pub fn to_f64(count: u64) -> f64 {
     count as f64
 }
@@ -171,7 +171,7 @@ mod tests {
         let memory = resident();
         assert!(
             memory.peak >= memory.current && memory.current > 100_000,
-            "of one reading: other tests take memory meanwhile"
+            "from a single reading, since other tests allocate memory concurrently"
         );
         let directory = tempfile::tempdir().unwrap();
         std::fs::write(directory.path().join("a"), vec![1; 100_000]).unwrap();

@@ -220,9 +220,9 @@ impl Plan {
         let (batch, item_name) = if self.scenario == Scenario::Decisions {
             (1, "decision")
         } else if self.scenario == Scenario::Receivables {
-            (agreements_max(), "orders about receivables")
+            (agreements_max(), "receivable operations")
         } else if has_loans {
-            (loan_operations_max(), "loan orders")
+            (loan_operations_max(), "loan operations")
         } else {
             (events_max(), "transfers")
         };
@@ -254,7 +254,7 @@ impl Plan {
             );
         }
         if self.scenario == Scenario::Decisions && self.in_flight != 1 {
-            return invalid("a client of decisions waits for each answer: leave --under-way out".to_owned());
+            return invalid("in the decisions scenario each client waits for every response: omit --under-way".to_owned());
         }
         self.check_cluster()?;
         if self.rate.is_some_and(|rate| !(1..=10_000_000).contains(&rate)) {
@@ -275,7 +275,7 @@ impl Plan {
             return invalid("--shards: 1 to 64 can be started");
         }
         if self.replicas == 1 && (self.shards > 1 || self.scenario == Scenario::Failover) {
-            return invalid("shards and failover need a cluster: say --replicas 3");
+            return invalid("shards and failover require a cluster: pass --replicas 3");
         }
         if self.cross_shard_percent.is_some_and(|percent| percent > 0) && self.shards < 2 {
             return invalid("--crossing needs shards to cross between: say --replicas 3 --shards 2");
@@ -285,7 +285,8 @@ impl Plan {
         }
         let is_transfer_scenario = matches!(self.scenario, Scenario::Transfers | Scenario::Singles | Scenario::Mixed);
         if self.processes > 1 && !is_transfer_scenario {
-            return invalid("client processes are for transfers, singles and mixed: leave --processes out");
+            return invalid("multiple client processes are supported only for transfers, singles and mixed: omit \
+                 --processes");
         }
         Ok(())
     }

@@ -147,7 +147,7 @@ impl CommandStream for Assignments {
 
     fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
         let Reply::Agreements(outcomes) = reply else {
-            return Err(LoadError::Process("the answer is not one to orders about receivables".to_owned()));
+            return Err(LoadError::Process("unexpected response type for receivable operations".to_owned()));
         };
         Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
             (outcome.status != AgreementStatus::Receivable(ReceivableStatus::Created))
@@ -203,17 +203,17 @@ impl Expected {
             let line = format!("{{\"op\":\"lookup_receivables\",\"ids\":[\"{id}\"]}}");
             let response = target.connection().execute_line(&line)?;
             let parsed: ReceivableResults = serde_json::from_str(&response)
-                .map_err(|error| LoadError::Process(format!("receivables cannot be read: {error}")))?;
+                .map_err(|error| LoadError::Process(format!("cannot parse the receivables response: {error}")))?;
             let mut held: BTreeMap<u128, u64> = BTreeMap::new();
             for holding in parsed.results.into_iter().flatten().flat_map(|receivable| receivable.holdings) {
                 let (account, amount) = (holding.account_id.parse(), holding.amount.parse::<u64>());
                 let (Ok(account), Ok(amount)) = (account, amount) else {
-                    return Err(LoadError::Process(format!("a holding of receivable {id} cannot be read")));
+                    return Err(LoadError::Process(format!("cannot parse a holding of receivable {id}")));
                 };
                 *held.entry(account).or_default() += amount;
             }
             if held != *expected {
-                mismatches.push(format!("receivable {id}: its holders are not those that were acknowledged"));
+                mismatches.push(format!("receivable {id}: its holdings differ from the acknowledged assignments"));
             }
         }
         Ok(mismatches)
@@ -248,7 +248,7 @@ mod tests {
         assert_eq!(expected.held.len(), 10);
         for held in &expected.held {
             assert_eq!(held.values().sum::<u64>(), RECEIVABLE_AMOUNT);
-            assert!(held.len() > 10, "parts went to many holders");
+            assert!(held.len() > 10, "parts were assigned to many holders");
         }
     }
 }

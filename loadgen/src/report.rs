@@ -216,9 +216,10 @@ pub fn format_size(bytes: u64) -> String {
 /// Describes what verification of the run established.
 pub(crate) fn verified(report: &RunReport) -> &'static str {
     if report.replicas > 1 {
-        "every account holds exactly what was acknowledged, and all members have the same clean books"
+        "every account matches the acknowledged operations exactly, and all replicas are identical \
+         and pass the audit"
     } else {
-        "the books hold exactly what was acknowledged, and their audit is clean"
+        "the ledger matches the acknowledged operations exactly and passes the audit"
     }
 }
 
@@ -239,7 +240,7 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
         (
             "parameters",
             format!(
-                "{}, batch {}, {}{} clients with {} under way{}, ids by {}, seed {}",
+                "{}, batch {}, {}{} clients with {} in flight{}, ids by {}, seed {}",
                 population(report),
                 with_separators(u64::from(report.batch)),
                 if report.processes > 1 {
@@ -262,14 +263,14 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
         lines.push(("rate", format!("{} {unit}/s: {done} in {:.2} s", with_separators(rate), report.seconds)));
     }
     if let Some(DayEnd { days, median_ms, max_ms, chunks, .. }) = report.day_end {
-        let durations = format!("half of {days} days within {median_ms:.0} ms, the longest {max_ms:.0} ms");
+        let durations = format!("{days} days, median {median_ms:.0} ms, max {max_ms:.0} ms");
         lines.push(("day-end", format!("{durations}; {} chunks", with_separators(chunks))));
     }
     if let Some(file) = &report.file {
         lines.extend(file_lines(file, report));
     }
     for phase in &report.phases {
-        lines.push(("of it", format_phase(phase)));
+        lines.push(("phase", format_phase(phase)));
     }
     lines.extend(report.latency_ms.map(|latency| ("latency", format_latency(&latency))));
     if let Some(latency) = report.read_latency_ms {
@@ -278,17 +279,17 @@ pub(crate) fn lines(report: &RunReport) -> Vec<(&'static str, String)> {
     if let Some(ready) = report.ready_ms {
         let replayed =
             report.replayed_entries.map(|entries| format!("{} entries replayed", with_separators(entries)));
-        let replayed = replayed.unwrap_or_else(|| "counted from the last answer before the kill".to_owned());
-        lines.push(("ready", format!("{ready:.0} ms from start to first answer; {replayed}")));
+        let replayed = replayed.unwrap_or_else(|| "measured from the last response before the kill".to_owned());
+        lines.push(("ready", format!("{ready:.0} ms from start to first response; {replayed}")));
     }
     if let Some(gap) = report.gap_ms {
-        lines.push(("gap", format!("{gap:.0} ms without an answer after the leader was killed")));
+        lines.push(("gap", format!("{gap:.0} ms without a response after the leader was killed")));
     }
     lines.push(("disk", format_disk(report)));
     lines.push(("memory", format_memory(report)));
     if report.cpu_seconds > 0.0 {
         let (total, client) = (report.cpu_seconds, report.cpu_client_seconds);
-        lines.push(("processor", format!("{total:.2} s, of which the clients {client:.2} s")));
+        lines.push(("processor", format!("{total:.2} s, including {client:.2} s in the clients")));
     }
     for (status, count) in &report.refused {
         lines.push(("refused", format!("{} {status}", with_separators(*count))));
@@ -304,19 +305,19 @@ fn file_lines(file: &FileRun, report: &RunReport) -> Vec<(&'static str, String)>
     let slowdown = crate::measure::ratio(concurrent.p99, baseline.p99);
     let check_seconds = file.check_seconds;
     let scope =
-        if report.replicas > 1 { "for the file alone" } else { "for the file and its loans in the books" };
+        if report.replicas > 1 { "for the file alone" } else { "for the file and its loans in the ledger" };
     let rate = file.beside_per_second.map_or(String::new(), |rate| format!(" at {} items/s", with_separators(rate)));
     vec![
         (
             "file",
-            format!("{}, {}; copied and checked in {check_seconds:.2} s of these", file.kind, format_size(file.bytes)),
+            format!("{}, {}; {check_seconds:.2} s of the total spent on copying and validation", file.kind, format_size(file.bytes)),
         ),
-        ("file memory", format!("{} more at most, {scope}", format_size(file.memory_bytes))),
+        ("file memory", format!("{} peak increase, {scope}", format_size(file.memory_bytes))),
         ("alone", format_latency(&baseline)),
         (
             "online",
             format!(
-                "p99 {:.2} ms beside a file{rate}, {slowdown:.1} times that of {:.2} ms alone",
+                "p99 {:.2} ms during file processing{rate}, {slowdown:.1} times the baseline of {:.2} ms",
                 concurrent.p99, baseline.p99
             ),
         ),
@@ -328,7 +329,7 @@ fn population(report: &RunReport) -> String {
         return format!("{} borrowers with an account and a loan each", with_separators(report.loans));
     }
     let cross_shard =
-        report.crossing_percent.map_or(String::new(), |percent| format!(", {percent} % between shards"));
+        report.crossing_percent.map_or(String::new(), |percent| format!(", {percent} % cross-shard"));
     let rejected = match report.refused_percent {
         0 => String::new(),
         percent => format!(", {percent} % to be refused"),
@@ -362,11 +363,11 @@ fn format_disk(report: &RunReport) -> String {
 
 fn format_memory(report: &RunReport) -> String {
     let (current, peak) = (format_size(report.rss_bytes), format_size(report.rss_peak_bytes));
-    let text = format!("{current} resident, {peak} at most");
+    let text = format!("{current} resident, {peak} peak");
     let bytes_per_item = report.rss_bytes_per_account;
     match (bytes_per_item > 0.0, report.loans > 0) {
-        (true, true) => format!("{text}, {bytes_per_item} bytes a borrower"),
-        (true, false) => format!("{text}, {bytes_per_item} bytes an account when it is opened"),
+        (true, true) => format!("{text}, {bytes_per_item} bytes per borrower"),
+        (true, false) => format!("{text}, {bytes_per_item} bytes per newly opened account"),
         (false, _) => text,
     }
 }
@@ -385,9 +386,9 @@ impl fmt::Display for RunReport {
         if self.verified {
             writeln!(f, "  verified    {}", verified(self))?;
             if self.build == "debug" {
-                writeln!(f, "  no rate     a debug build measures nothing; build with --release")?;
+                writeln!(f, "  no rate     debug builds are not measured; build with --release")?;
             } else if self.build == "quick" {
-                writeln!(f, "  slower      than an installed program: this is a quick build")?;
+                writeln!(f, "  slower      than an installed binary: built with the quick profile")?;
             }
             return Ok(());
         }

@@ -43,14 +43,14 @@ impl RunDir {
 
     fn named(path: &Path) -> LoadResult<Self> {
         let dir_error = |message: String| LoadError::DataDir { path: path.to_owned(), message };
-        std::fs::create_dir_all(path).map_err(|error| dir_error(format!("cannot be made: {error}")))?;
+        std::fs::create_dir_all(path).map_err(|error| dir_error(format!("cannot be created: {error}")))?;
         let mut entries =
             std::fs::read_dir(path).map_err(|error| dir_error(format!("cannot be read: {error}")))?;
         if entries.next().is_some() {
-            return Err(dir_error("is not empty; a run needs books of its own, name a new directory".to_owned()));
+            return Err(dir_error("is not empty; a run needs its own ledger, so specify a new directory".to_owned()));
         }
         if is_in_memory(path) {
-            return Err(dir_error("is in memory, not on a disk; name another directory".to_owned()));
+            return Err(dir_error("is on an in-memory file system; specify a directory on a disk".to_owned()));
         }
         Ok(Self { path: path.to_owned(), temporary: None })
     }
@@ -59,13 +59,13 @@ impl RunDir {
         let candidates = [std::env::var_os("TMPDIR").map(PathBuf::from), Some(PathBuf::from("."))];
         let chosen = candidates.into_iter().flatten().find(|path| path.is_dir() && !is_in_memory(path));
         let Some(parent) = chosen else {
-            let message = "is in memory, and so is $TMPDIR; name a directory on a disk with --data".to_owned();
+            let message = "is on an in-memory file system, and so is $TMPDIR; specify a directory on a disk with --data".to_owned();
             return Err(LoadError::DataDir { path: PathBuf::from("."), message });
         };
         let temp_dir = tempfile::Builder::new().prefix("fen-bench-").tempdir_in(&parent);
         let temp_dir = temp_dir.map_err(|error| LoadError::DataDir {
             path: parent,
-            message: format!("cannot be written: {error}; name a directory with --data"),
+            message: format!("is not writable: {error}; specify a directory with --data"),
         })?;
         TEMP_DIRS.lock().unwrap_or_else(PoisonError::into_inner).push(temp_dir.path().to_owned());
         Ok(Self { path: temp_dir.path().to_owned(), temporary: Some(temp_dir) })

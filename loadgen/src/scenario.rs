@@ -28,7 +28,7 @@ pub fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn crate::ProgressWatch) 
     let is_external = host.external.is_some();
     let kills = matches!(plan.scenario, Scenario::Restart | Scenario::Failover);
     if kills && is_external {
-        let message = "processes are killed that the run has started: leave --endpoint out";
+        let message = "this scenario kills processes, so it must start its own: omit --endpoint";
         return Err(LoadError::Parameter(message.to_owned()));
     }
     if plan.scenario == Scenario::Batch {

@@ -42,7 +42,7 @@ impl CommandStream for Workload {
 
     fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
         let Reply::Transfers(outcomes) = reply else {
-            return Err(LoadError::Process("the answer is not one to transfers".to_owned()));
+            return Err(LoadError::Process("unexpected response to a transfer batch".to_owned()));
         };
         let created = CreateTransferStatus::Created;
         Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {

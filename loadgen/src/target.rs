@@ -122,7 +122,7 @@ pub trait Target: Sync {
             | Reply::ChainEnds(_)
             | Reply::Agreements(_)
             | Reply::Batch(_)
-            | Reply::Done => Err(LoadError::Process("a loan command had another kind of reply".to_owned())),
+            | Reply::Done => Err(LoadError::Process("unexpected reply type for a loan command".to_owned())),
         }
     }
 
@@ -229,7 +229,7 @@ impl Cluster {
         let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
         match shards.count() {
             0 => Err(LoadError::Parameter(
-                "the cluster has no shards: found it with fen cluster init".to_owned(),
+                "the cluster has no shards: initialise it with fen cluster init".to_owned(),
             )),
             shards => Ok((count(shards), count(replicas))),
         }

@@ -58,7 +58,7 @@ impl Timing {
 
     /// Merges another thread's measurements.
     pub fn merge(&mut self, other: &Self) {
-        self.histogram.add(&other.histogram).expect("the bounds are the same");
+        self.histogram.add(&other.histogram).expect("the histograms have the same bounds");
         if self.slices.len() < other.slices.len() {
             self.slices.resize(other.slices.len(), Slice::default());
         }

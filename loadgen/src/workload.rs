@@ -27,7 +27,7 @@ pub struct Random(u64);
 impl Random {
     /// Creates a generator from a seed, which must not be zero.
     pub fn new(seed: u64) -> Self {
-        assert!(seed != 0, "a seed is not zero");
+        assert!(seed != 0, "the seed must not be zero");
         Self(seed)
     }
 
@@ -415,7 +415,7 @@ mod tests {
             assert_eq!(workload.transfers(3)[0].id, workload.first_id(3));
             let ids: HashSet<u128> =
                 (0..20).flat_map(|number| workload.transfers(number)).map(|t| t.id.get()).collect();
-            assert_eq!(ids.len(), 10_000, "no id comes twice");
+            assert_eq!(ids.len(), 10_000, "ids are unique");
         }
     }
 
@@ -438,11 +438,11 @@ mod tests {
         counts.sort_unstable_by(|a, b| b.cmp(a));
         assert!(
             (9_000..12_500).contains(&counts[0]),
-            "the hottest has a share of ten octaves: {}",
+            "the hottest account gets one octave's share out of ten: {}",
             counts[0]
         );
         let top: u32 = counts[..32].iter().sum();
-        assert!(top > 45_000, "32 of 1,024 accounts bear nearly half: {top}");
+        assert!(top > 45_000, "32 of 1,024 accounts get nearly half: {top}");
     }
 
     #[test]
@@ -460,8 +460,8 @@ mod tests {
             let shard = |account: u64| crossing.shard_of(workload.base + account);
             cross_shard_count += u32::from(shard(generated.debit) != shard(generated.credit));
         }
-        assert!((1_500..2_100).contains(&cross_shard_count), "a fifth of what is not refused: {cross_shard_count}");
-        assert!((850..1_150).contains(&rejected), "a tenth: {rejected}");
+        assert!((1_500..2_100).contains(&cross_shard_count), "a fifth of the accepted transfers are cross-shard: {cross_shard_count}");
+        assert!((850..1_150).contains(&rejected), "a tenth are rejected: {rejected}");
         let shards = (0..1_000).map(|number| crossing.shard_of(number)).collect::<HashSet<_>>();
         assert_eq!(shards.len(), 4);
     }

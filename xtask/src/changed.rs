@@ -94,7 +94,7 @@ fn git(arguments: &[&str]) -> Result<String, ExitCode> {
             Err(ExitCode::from(3))
         }
         Err(error) => {
-            eprintln!("git cannot be started: {error}");
+            eprintln!("cannot start git: {error}");
             Err(ExitCode::from(3))
         }
     }
@@ -122,7 +122,7 @@ pub(crate) fn packages(base: Option<&str>) -> Result<BTreeSet<PathBuf>, ExitCode
         .filter(|package| affected.contains(&*package.directory))
         .map(|package| &*package.name)
         .collect();
-    eprintln!("{} files differ from {base}; tested are: {}", files.len(), names.join(" "));
+    eprintln!("{} files differ from {base}; testing: {}", files.len(), names.join(" "));
     Ok(affected.into_iter().map(Path::to_owned).collect())
 }
 

@@ -171,7 +171,7 @@ fn call(
             Err(ExitCode::from(code.unwrap_or(1)))
         }
         Err(error) => {
-            eprintln!("{program} cannot be started: {error}");
+            eprintln!("cannot start {program}: {error}");
             Err(ExitCode::from(3))
         }
     }
@@ -374,7 +374,7 @@ fn mutate(arguments: &[String]) -> Result<(), ExitCode> {
     if arguments.iter().any(|argument| argument == "--all") {
         return cargo(&all);
     }
-    eprintln!("seed {seed}: part {part} of the changes to {package}");
+    eprintln!("seed {seed}: partition {part} of the mutants of {package}");
     cargo(&all.into_iter().chain(["--sharding", "round-robin", "--shard", &part]).collect::<Vec<_>>())
 }
 

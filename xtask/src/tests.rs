@@ -120,7 +120,7 @@ fn belongs_to(test: &Artifact, packages: &BTreeSet<PathBuf>) -> bool {
 /// Builds all tests and queues each one once its package has built the programs that it may start.
 fn build(arguments: &[&str], only: Option<&BTreeSet<PathBuf>>, queue: &Queue) -> Result<(), ExitCode> {
     let spawn_error = |error: std::io::Error| {
-        eprintln!("cargo cannot be run: {error}");
+        eprintln!("cannot run cargo: {error}");
         ExitCode::from(3)
     };
     let metadata = ["metadata", "--locked", "--no-deps", "--format-version=1"];
@@ -157,7 +157,7 @@ fn passes(test: &Artifact, is_low_priority: bool) -> bool {
     }
     let output = command.current_dir(directory).env("CARGO_MANIFEST_DIR", directory).stdin(Stdio::null()).output();
     let Ok(output) = output else {
-        eprintln!("{} cannot be started", program.display());
+        eprintln!("cannot start {}", program.display());
         return false;
     };
     let mut out = std::io::stdout().lock();

@@ -96,7 +96,8 @@ fn check(client: &mut Client, borrowers: &Borrowers) -> CompareResult<()> {
     let collected = collected.unwrap_or_else(|| "0".to_owned());
     if collected != owed.to_string() || overdue != expected_overdue || debits != credits {
         return Err(Error::Verification(format!(
-            "PostgreSQL collected {collected} of {owed} fen, {overdue} loans of {expected_overdue} are late, debits {debits}, credits {credits}"
+            "PostgreSQL collected {collected} fen (expected {owed}), {overdue} loans are overdue \
+             (expected {expected_overdue}), debits {debits}, credits {credits}"
         )));
     }
     Ok(())

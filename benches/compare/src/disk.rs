@@ -25,5 +25,5 @@ pub(crate) fn wait_until_idle() {
             return;
         }
     }
-    eprintln!("the disk does not come to rest: others write to it, and the figures will show that");
+    eprintln!("the disk is not idle: other processes are writing to it, which will affect the results");
 }

@@ -39,9 +39,9 @@ use std::process::ExitCode;
   cargo run --release -p fen-compare -- --json > compare.json
   cargo build --release -p fen && cargo run --release -p fen-compare -- --tigerbeetle ./tigerbeetle --transfers 5000000
 
-PostgreSQL is that of Debian's package `postgresql`, started with the settings that are printed, fsync on, and stopped
-again. Exits 0 done or PostgreSQL is not installed (it says so), 1 where a side's books are wrong, 3 where a side cannot
-be started."
+PostgreSQL comes from Debian's package `postgresql`. It is started with the printed settings and fsync on, and is stopped
+afterwards. Exit status: 0 on success or if PostgreSQL is not installed (with a message), 1 if a side's ledger fails
+verification, 3 if a side cannot be started."
 )]
 struct Arguments {
     /// Only this.
@@ -118,7 +118,7 @@ impl Spread {
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     if cfg!(debug_assertions) {
-        eprintln!("fen-compare: this is a debug build, its figures say nothing; use --release");
+        eprintln!("fen-compare: this is a debug build, so the results are meaningless; use --release");
     }
     if let Some(program) = &arguments.tigerbeetle {
         return exit_code(compare_with_tigerbeetle(&arguments, program));
@@ -210,9 +210,9 @@ impl Benchmark {
         let host = RunHost { program: Path::new("fen"), external: None };
         let report = scenario::run(&self.plan(arguments), host, &NoProgress)?;
         if !report.verified {
-            return Err(Error::Verification(format!("Fen's books: {}", report.faults.join("; "))));
+            return Err(Error::Verification(format!("Fen's ledger failed verification: {}", report.faults.join("; "))));
         }
-        #[allow(clippy::cast_precision_loss, reason = "counts of a run are far below 2^52")]
+        #[allow(clippy::cast_precision_loss, reason = "the counts of a run are far below 2^52")]
         let per_second = report.done as f64 / report.seconds;
         Ok(report.day_end.map_or(per_second, |day| day.median_ms))
     }
@@ -277,7 +277,7 @@ fn print_results(arguments: &Arguments, version: &str, results: &[Comparison]) {
     }
     println!("{table}");
     println!(
-        "median (lowest to highest) of {} rounds; PostgreSQL {version}: {}",
+        "median (min to max) of {} rounds; PostgreSQL {version}: {}",
         arguments.rounds,
         settings.join(", ")
     );

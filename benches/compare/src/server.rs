@@ -84,7 +84,7 @@ fn user() -> CompareResult<User> {
     });
     let ids = postgres_ids.ok_or_else(|| {
         Error::Server(
-            "PostgreSQL refuses to run as root and there is no user `postgres`; run this as another user"
+            "PostgreSQL cannot run as root and there is no user `postgres`; run this as another user"
                 .to_owned(),
         )
     })?;
@@ -104,7 +104,7 @@ impl User {
     fn take_ownership(&self, dir: &Path) -> CompareResult<()> {
         if let Some((user, group)) = self.ids {
             chown(dir, Some(user), Some(group)).map_err(|error| {
-                Error::Server(format!("{}: cannot be given away: {error}", dir.display()))
+                Error::Server(format!("{}: cannot change the owner: {error}", dir.display()))
             })?;
         }
         Ok(())
@@ -123,7 +123,7 @@ impl Server {
         let socket = tempfile::Builder::new()
             .prefix("fen-compare-")
             .tempdir()
-            .map_err(|error| Error::Server(format!("no place for a socket: {error}")))?;
+            .map_err(|error| Error::Server(format!("cannot create the socket directory: {error}")))?;
         user.take_ownership(socket.path())?;
         let initdb_output = user
             .command(&bin_dir.join("initdb"))
@@ -154,7 +154,7 @@ impl Server {
         let deadline = Instant::now() + START_TIMEOUT;
         loop {
             if let Some(status) = self.process.try_wait().map_err(|error| Error::Server(error.to_string()))? {
-                return Err(Error::Server(format!("postgres, as user {}: ended with {status}", self.user)));
+                return Err(Error::Server(format!("postgres (running as user {}) exited with {status}", self.user)));
             }
             match self.connect() {
                 Ok(mut client) => return Ok(client.query_one("show server_version", &[])?.get(0)),

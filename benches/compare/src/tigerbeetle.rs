@@ -155,7 +155,7 @@ fn print_results(options: &CompareOptions<'_>, version: &str, results: &[TigerBe
     }
     println!("{table}");
     println!(
-        "median (lowest to highest) of {} rounds by turns; {version}, by its own benchmark",
+        "median (min to max) of {} alternating rounds; {version}, measured by its own benchmark",
         options.rounds
     );
 }
@@ -178,9 +178,9 @@ impl BenchWorkload {
         };
         let report = scenario::run(&plan, RunHost { program: options.fen, external: None }, &NoProgress)?;
         if !report.verified {
-            return Err(Error::Verification(format!("Fen's books: {}", report.faults.join("; "))));
+            return Err(Error::Verification(format!("Fen's ledger failed verification: {}", report.faults.join("; "))));
         }
-        #[allow(clippy::cast_precision_loss, reason = "counts of a run are far below 2^52")]
+        #[allow(clippy::cast_precision_loss, reason = "the counts of a run are far below 2^52")]
         let per_second = report.done as f64 / report.seconds;
         Ok(Measurement { per_second, p99_ms: report.latency_ms.map_or(f64::NAN, |latency| latency.p99) })
     }
@@ -277,7 +277,7 @@ fn parse_benchmark_output(output: &str) -> CompareResult<Measurement> {
     };
     match (number("load accepted"), number("batch latency p99")) {
         (Some(per_second), Some(p99_ms)) => Ok(Measurement { per_second, p99_ms }),
-        _ => Err(Error::Server(format!("TigerBeetle's benchmark says no rate: {}", output.trim()))),
+        _ => Err(Error::Server(format!("no throughput found in the output of TigerBeetle's benchmark: {}", output.trim()))),
     }
 }
 

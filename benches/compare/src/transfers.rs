@@ -36,7 +36,7 @@ pub(crate) fn run(server: &Server, workload: &Workload, batches: u64, clients: u
     })?;
     let elapsed = started.elapsed();
     check(&mut client, done)?;
-    #[allow(clippy::cast_precision_loss, reason = "counts of a run are far below 2^52")]
+    #[allow(clippy::cast_precision_loss, reason = "the counts of a run are far below 2^52")]
     let done = done as f64;
     Ok(done / elapsed.as_secs_f64())
 }
@@ -100,7 +100,8 @@ pub(crate) fn check(client: &mut Client, transfers: u64) -> CompareResult<()> {
     let (stored, debits, credits): (i64, String, String) = (row.get(0), row.get(1), row.get(2));
     if u64::try_from(stored) != Ok(transfers) || debits != credits {
         return Err(Error::Verification(format!(
-            "PostgreSQL holds {stored} transfers of {transfers}, debits {debits}, credits {credits}"
+            "PostgreSQL holds {stored} transfers (expected {transfers}), debits {debits}, credits \
+             {credits}"
         )));
     }
     Ok(())

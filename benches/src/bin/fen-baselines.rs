@@ -70,7 +70,7 @@ fn measured() -> Result<Baselines, String> {
     let target = std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| PathBuf::from("target"), PathBuf::from);
     let dir = target.join("criterion");
     let mut median_ns = BTreeMap::new();
-    collect(&dir, &mut median_ns).map_err(|error| format!("no bench has run yet: {error}\n{USAGE}"))?;
+    collect(&dir, &mut median_ns).map_err(|error| format!("no benchmark has been run yet: {error}\n{USAGE}"))?;
     let machine = Machine::detect(Path::new("."));
     Ok(Baselines { commit: fen_loadgen::commit().to_owned(), machine, median_ns })
 }
@@ -79,17 +79,17 @@ fn save(file: &Path) -> Result<(), String> {
     let measured = measured()?;
     let text = serde_json::to_string_pretty(&measured).map_err(|error| error.to_string())?;
     fs::write(file, text + "\n").map_err(|error| format!("{}: {error}", file.display()))?;
-    println!("{} benches kept in {}", measured.median_ns.len(), file.display());
+    println!("{} baselines saved in {}", measured.median_ns.len(), file.display());
     Ok(())
 }
 
 fn compare(file: &Path) -> Result<(), String> {
     let (baseline, now): (Baselines, Baselines) = (json(file)?, measured()?);
     let describe = |run: &Baselines| {
-        format!("commit {} on {}, {} processors", run.commit, run.machine.processor, run.machine.processors)
+        format!("commit {} on {}, {} CPUs", run.commit, run.machine.processor, run.machine.processors)
     };
-    println!("kept: {}\nnow:  {}\n", describe(&baseline), describe(&now));
-    println!("{:<52}{:>12}{:>12}{:>8}", "bench, nanoseconds by the median", "kept", "now", "ratio");
+    println!("baseline: {}\nnow:      {}\n", describe(&baseline), describe(&now));
+    println!("{:<52}{:>12}{:>12}{:>8}", "benchmark, median nanoseconds", "kept", "now", "ratio");
     for (name, ns) in &now.median_ns {
         match baseline.median_ns.get(name) {
             Some(before) => {

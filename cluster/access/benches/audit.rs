@@ -48,12 +48,12 @@ fn audit(criterion: &mut Criterion) {
     let log = write_audit_log(dir.path(), lines);
     let query =
         AuditQuery { about: "account 1001".into(), from: "2026-01-01".into(), ..AuditQuery::default() };
-    let match_count = log.read(&query).expect("an answer").len();
-    assert_eq!(match_count as u64, lines.div_ceil(CUSTOMERS), "every look at the customer is found");
+    let match_count = log.read(&query).expect("the audit query failed").len();
+    assert_eq!(match_count as u64, lines.div_ceil(CUSTOMERS), "every access to the customer is found");
     let mut group = criterion.benchmark_group("audit");
     group.sample_size(10);
     group.bench_function(format!("one customer's year among {lines} lines"), |bencher| {
-        bencher.iter(|| black_box(log.read(black_box(&query)).expect("an answer").len()));
+        bencher.iter(|| black_box(log.read(black_box(&query)).expect("the audit query failed").len()));
     });
     group.finish();
 }

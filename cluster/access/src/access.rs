@@ -198,7 +198,7 @@ impl Access {
             AccessChange::Close { by, at } => self.enforce(by, at)?,
             AccessChange::RevokeCertificates { lists, by: _, at: _ } => {
                 if lists.len() > REVOCATION_LISTS_BYTES_MAX {
-                    return Err(format!("lists of revoked certificates have {REVOCATION_LISTS_BYTES_MAX} bytes at most"));
+                    return Err(format!("certificate revocation lists must not exceed {REVOCATION_LISTS_BYTES_MAX} bytes"));
                 }
                 self.kept.revoked = lists;
             }
@@ -209,7 +209,7 @@ impl Access {
                 let proposal = self.kept.proposals.decidable(id, at)?;
                 if self.person_of(&proposal.by) == self.person_of(&by) {
                     return Err(format!(
-                        "proposal {id} was made by {}: another person has to release it",
+                        "proposal {id} was made by {}: a different person must approve it",
                         proposal.by
                     ));
                 }
@@ -272,7 +272,7 @@ impl Access {
                 ))
                 | None => {
                     return Err(
-                        "grants are in force: a second security officer has to release this".to_owned()
+                        "grants are enforced: a second security officer must approve this".to_owned()
                     );
                 }
             }
@@ -310,7 +310,8 @@ impl Access {
         }
         if self.mode() == Mode::Closed && self.officers() < OFFICERS_MIN {
             return Err(format!(
-                "{OFFICERS_MIN} security officers have to remain: grant somebody else the role first"
+                "at least {OFFICERS_MIN} security officers must remain: grant the role to someone \
+                 else first"
             ));
         }
         Ok(())
@@ -326,16 +327,16 @@ impl Access {
     fn grant(&mut self, new: Grant) -> Result<(), String> {
         if new.principal.kind() == PrincipalKind::Node {
             return Err(format!(
-                "{}: a node's certificate is not a client's: nodes get no roles",
+                "{}: a node certificate is not a client certificate, and nodes cannot be granted roles",
                 new.principal
             ));
         }
         if new.scope.ledgers.len() + new.scope.products.len() > SCOPE_MAX {
-            return Err(format!("a grant names {SCOPE_MAX} ledgers and products at most"));
+            return Err(format!("a grant may list at most {SCOPE_MAX} ledgers and products"));
         }
         // A non-numeric id would not restrict anything.
         if let Some(id) = new.scope.products.iter().find(|id| id.parse::<u128>().is_err()) {
-            return Err(format!("'{id}' is no product: its id is a number"));
+            return Err(format!("'{id}' is not a valid product id: it must be a number"));
         }
         self.register_principal(&new.principal)?;
         let is_same_role = |grant: &&mut Grant| {
@@ -348,7 +349,7 @@ impl Access {
             (grant.revoked_at, grant.revoked_by) = (Some(new.granted_at), new.granted_by.clone());
         }
         if self.kept.grants.len() >= GRANTS_MAX {
-            return Err(format!("a cluster keeps {GRANTS_MAX} grants, revoked ones counted, at most"));
+            return Err(format!("a cluster can store at most {GRANTS_MAX} grants, including revoked ones"));
         }
         self.kept.grants.push(new);
         Ok(())
@@ -358,10 +359,10 @@ impl Access {
     fn add_alias(&mut self, principal: &Principal, person: &Principal) -> Result<(), String> {
         let person = self.person_of(person).clone();
         if person == *principal {
-            return Err(format!("{principal}: a name stands for another one, not for itself"));
+            return Err(format!("{principal}: a principal cannot be an alias of itself"));
         }
         if self.kept.people.values().any(|target| target == principal) {
-            return Err(format!("{principal}: other names stand for it already"));
+            return Err(format!("{principal}: cannot become an alias, because other principals are already aliases of it"));
         }
         self.kept.people.insert(principal.clone(), person);
         Ok(())
@@ -370,7 +371,7 @@ impl Access {
     fn register_principal(&mut self, principal: &Principal) -> Result<(), String> {
         if !self.kept.principals.contains(principal) {
             if self.kept.principals.len() >= PRINCIPALS_MAX {
-                return Err(format!("a cluster knows {PRINCIPALS_MAX} principals at most"));
+                return Err(format!("a cluster supports at most {PRINCIPALS_MAX} principals"));
             }
             self.kept.principals.push(principal.clone());
         }
@@ -383,12 +384,13 @@ impl Access {
         }
         let is_officer = |powers: &EffectivePermissions| powers.has_permission(Permission::GrantAccess);
         if !self.powers.get(&by).is_some_and(is_officer) {
-            return Err(format!("{by} is not a security officer: one of them puts grants in force"));
+            return Err(format!("{by} is not a security officer: only a security officer can enforce grants"));
         }
         let officers = self.officers();
         if officers < OFFICERS_MIN {
             return Err(format!(
-                "{OFFICERS_MIN} security officers are needed, as one releases what another grants; so far: {officers}"
+                "{OFFICERS_MIN} security officers are required, because one approves the other's \
+                 grants; currently: {officers}"
             ));
         }
         self.kept.closed = Some(Closed { at, by });

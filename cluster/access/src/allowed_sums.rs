@@ -210,8 +210,8 @@ mod tests {
     fn concurrent_calls_cannot_use_the_same_headroom() {
         let mut sums = AllowedSums::default();
         assert_eq!(allow(&mut sums, "a", 0, 60), (SumOutcome::Done, sum(60)));
-        assert_eq!(allow(&mut sums, "b", 0, 60), (SumOutcome::Changed, sum(60)), "judged by what is past");
-        assert_eq!(allow(&mut sums, "a", 0, 60), (SumOutcome::Before, sum(60)), "sent again it counts once");
+        assert_eq!(allow(&mut sums, "b", 0, 60), (SumOutcome::Changed, sum(60)), "authorised against stale totals");
+        assert_eq!(allow(&mut sums, "a", 0, 60), (SumOutcome::Before, sum(60)), "a retry counts only once");
         assert_eq!(allow(&mut sums, "b", 60, 40), (SumOutcome::Done, sum(100)));
         let serialized = serde_json::to_string(&sums).unwrap();
         assert_eq!(serde_json::from_str::<AllowedSums>(&serialized).unwrap(), sums);
@@ -223,8 +223,8 @@ mod tests {
         allow(&mut sums, "a", 0, 60);
         assert_eq!(give_back(&mut sums, "a", 60), (SumOutcome::Done, Vec::new()));
         assert_eq!(give_back(&mut sums, "a", 60), (SumOutcome::Before, Vec::new()));
-        assert_eq!(allow(&mut sums, "a", 0, 60), (SumOutcome::Done, sum(60)), "asked again it counts again");
-        assert_eq!(give_back(&mut sums, "b", 60), (SumOutcome::Before, sum(60)), "nobody allowed that");
+        assert_eq!(allow(&mut sums, "a", 0, 60), (SumOutcome::Done, sum(60)), "a retry after a return counts again");
+        assert_eq!(give_back(&mut sums, "b", 60), (SumOutcome::Before, sum(60)), "that command was never reserved");
     }
 
     #[test]

@@ -203,11 +203,11 @@ impl EffectivePermissions {
             (ApprovalPolicy::AboveAmount, ApprovalRole::Maker) if operation != Operation::ReleaseFile => {
                 Some(Rejection::NeedsApproval {
                     operation,
-                    reason: format!("it is more than {principal} may move alone, {limit}"),
+                    reason: format!("the amount exceeds the limit of {limit} that {principal} may move without approval"),
                 })
             }
             (ApprovalPolicy::AboveAmount, ApprovalRole::Maker) | (ApprovalPolicy::AboveAmount | ApprovalPolicy::Always, ApprovalRole::Checker) => {
-                out_of_scope(format!("so far, only {limit}"))
+                out_of_scope(format!("this amount; the limit is {limit}"))
             }
         }
     }
@@ -291,7 +291,7 @@ impl PermissionTable {
             combine_results(results.map(|rejection| rejection.map_or(Ok(()), Err)))?;
         }
         if approval_role == ApprovalRole::Maker && operation.second() == ApprovalPolicy::Always {
-            return Err(Rejection::NeedsApproval { operation, reason: "it always needs two".to_owned() });
+            return Err(Rejection::NeedsApproval { operation, reason: "it always needs maker-checker approval".to_owned() });
         }
         Ok(())
     }
@@ -310,7 +310,8 @@ pub fn needs_approval(rejection: &str) -> bool {
 pub enum Rejection {
     /// The caller presented no credentials.
     #[error(
-        "{}: nobody is named: use a certificate from `fen access issue`, or a token of the bank's issuer",
+        "{}: the caller is not authenticated: use a certificate from `fen access issue`, or a token \
+         from the bank's issuer",
         .operation.name()
     )]
     Unauthenticated {
@@ -318,7 +319,7 @@ pub enum Rejection {
         operation: Operation,
     },
     /// The caller used a node certificate, which is valid only between peers.
-    #[error("{}: {principal} is a node, and no client: use a certificate from `fen access issue`", .operation.name())]
+    #[error("{}: {principal} is a node, not a client: use a certificate from `fen access issue`", .operation.name())]
     Node {
         /// The node's principal.
         principal: Principal,

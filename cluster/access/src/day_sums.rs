@@ -159,6 +159,6 @@ mod tests {
         sums.add(&li, 1, (156, SumKind::Posted), 20);
         assert_eq!(paid(&sums), 30);
         sums.add(&li, 1, (156, SumKind::Posted), 25);
-        assert_eq!(paid(&sums), 45, "15 of it were somebody else's");
+        assert_eq!(paid(&sums), 45, "15 of it was reserved by another user");
     }
 }

@@ -11,7 +11,7 @@ use std::fmt;
 mod digits {
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 
-    #[allow(clippy::ref_option, reason = "serde hands it over so")]
+    #[allow(clippy::ref_option, reason = "serde requires this signature")]
     pub(super) fn serialize<S: Serializer>(amount: &Option<u128>, serializer: S) -> Result<S::Ok, S::Error> {
         match amount {
             Some(amount) => serializer.serialize_str(&amount.to_string()),

@@ -130,7 +130,7 @@ impl FromStr for Principal {
         let text = text.trim();
         let Some((kind, name)) = text.split_once('/') else { return Self::new(PrincipalKind::Person, text) };
         let parsed_kind = PrincipalKind::ALL.into_iter().find(|parsed_kind| parsed_kind.name().eq_ignore_ascii_case(kind));
-        let parsed_kind = parsed_kind.ok_or_else(|| format!("'{text}': before the / stands person, service or node"))?;
+        let parsed_kind = parsed_kind.ok_or_else(|| format!("'{text}': the part before the / must be person, service or node"))?;
         Self::new(parsed_kind, name)
     }
 }
@@ -188,7 +188,7 @@ mod tests {
         assert_eq!(principal_of(&["node-3.fen", "nodes.fen"], &[]).unwrap().unwrap().to_string(), "node/3");
         assert_eq!(principal_of(&["client.fen"], &["https://bank.example"]).unwrap(), None);
         assert!(principal_of(&[], &["fen://person/a", "fen://person/b"]).unwrap_err().contains("several"));
-        assert!(principal_of(&[], &["fen://nobody"]).unwrap().is_some(), "a name alone is a person's");
+        assert!(principal_of(&[], &["fen://nobody"]).unwrap().is_some(), "a bare name is a person");
         assert!(principal_of(&[], &["fen://robot/1"]).is_err());
         assert!(Principal::from_certificate(b"no certificate").is_err());
     }

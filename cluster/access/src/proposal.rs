@@ -221,17 +221,18 @@ impl Proposals {
         }
         if proposal.content.len() > CONTENT_MAX {
             return Err(format!(
-                "{} bytes are too much to wait for a second person; the most are {CONTENT_MAX}: send less at once",
+                "a request of {} bytes is too large for a proposal; the maximum is {CONTENT_MAX}: \
+                 send less at once",
                 proposal.content.len()
             ));
         }
         if proposal.reason.len() > REASON_MAX {
-            return Err(format!("a reason has {REASON_MAX} bytes at most"));
+            return Err(format!("a reason may have at most {REASON_MAX} bytes"));
         }
         let now = proposal.made_at;
         let pending_count = self.list.iter().filter(|other| other.status_at(now) == "waiting").count();
         if pending_count >= PENDING_MAX {
-            return Err(format!("{PENDING_MAX} proposals wait already: `fen proposals` lists them"));
+            return Err(format!("{PENDING_MAX} proposals are already pending: `fen proposals` lists them"));
         }
         let finished = self.list.len() - pending_count;
         if finished >= FINISHED_MAX
@@ -246,11 +247,11 @@ impl Proposals {
 
     /// Returns a proposal that can still be decided.
     pub(crate) fn decidable(&self, id: u64, now: u64) -> Result<&Proposal, String> {
-        let proposal = self.get(id).ok_or_else(|| format!("there is no proposal {id}"))?;
+        let proposal = self.get(id).ok_or_else(|| format!("proposal {id} does not exist"))?;
         match proposal.status_at(now) {
             // A proposal that was approved but not executed, because a node failed, can be approved again.
             "waiting" | "released" => Ok(proposal),
-            finished => Err(format!("proposal {id} is {finished}: ask for it again")),
+            finished => Err(format!("proposal {id} is {finished}: submit the request again")),
         }
     }
 
@@ -258,15 +259,15 @@ impl Proposals {
     /// proposal is decided.
     pub(crate) fn set_reason(&mut self, id: u64, by: &Principal, reason: String) -> Result<(), String> {
         if reason.len() > REASON_MAX {
-            return Err(format!("a reason has {REASON_MAX} bytes at most"));
+            return Err(format!("a reason may have at most {REASON_MAX} bytes"));
         }
         let is_own = |proposal: &&mut Proposal| proposal.id == id && proposal.by == *by;
         let proposal = self.list.iter_mut().find(is_own);
-        let proposal = proposal.ok_or_else(|| format!("{by} has not made a proposal {id}"))?;
+        let proposal = proposal.ok_or_else(|| format!("{by} is not the requester of proposal {id}"))?;
         if proposal.state != ProposalState::Waiting
             || (!proposal.reason.is_empty() && proposal.reason != reason)
         {
-            return Err(format!("proposal {id} has its reason, or is decided"));
+            return Err(format!("proposal {id} already has a reason or has been decided"));
         }
         proposal.reason = reason;
         Ok(())
@@ -274,9 +275,9 @@ impl Proposals {
 
     pub(crate) fn approve(&mut self, id: u64, hash: &str, by: Principal, at: u64) -> Result<(), String> {
         let proposal = self.list.iter_mut().find(|proposal| proposal.id == id);
-        let proposal = proposal.ok_or_else(|| format!("there is no proposal {id}"))?;
+        let proposal = proposal.ok_or_else(|| format!("proposal {id} does not exist"))?;
         if proposal.hash() != hash {
-            return Err(format!("proposal {id} is not what was looked at: look at it again"));
+            return Err(format!("proposal {id} differs from what was reviewed: review it again"));
         }
         if proposal.state == ProposalState::Waiting {
             proposal.state = ProposalState::Released { by, at };
@@ -286,9 +287,9 @@ impl Proposals {
 
     pub(crate) fn withdraw(&mut self, id: u64, by: Principal, at: u64) -> Result<(), String> {
         let proposal = self.list.iter_mut().find(|proposal| proposal.id == id);
-        let proposal = proposal.ok_or_else(|| format!("there is no proposal {id}"))?;
+        let proposal = proposal.ok_or_else(|| format!("proposal {id} does not exist"))?;
         if proposal.state != ProposalState::Waiting {
-            return Err(format!("proposal {id} was released already"));
+            return Err(format!("proposal {id} was already approved"));
         }
         proposal.state = ProposalState::Withdrawn { by, at };
         Ok(())

@@ -224,6 +224,6 @@ impl FromStr for Role {
         let name = text.trim().to_ascii_lowercase().replace(['-', ' '], "_");
         let all_names = || Self::ALL.map(Self::name).join(", ");
         let role = Self::ALL.into_iter().find(|role| role.name() == name);
-        role.ok_or_else(|| format!("'{text}' is not a role; there are {}", all_names()))
+        role.ok_or_else(|| format!("'{text}' is not a role; the roles are {}", all_names()))
     }
 }

@@ -55,25 +55,25 @@ impl TokenConfig {
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum TokenError {
     /// The token is malformed.
-    #[error("the token cannot be read")]
+    #[error("the token is malformed")]
     Malformed,
     /// The token names a key that the issuer does not have, or did not have when its keys were loaded.
-    #[error("the token is signed by a key that is not among the issuer's")]
+    #[error("the token is signed by a key that is not in the issuer's key set")]
     UnknownKey,
     /// The algorithm does not match the key.
-    #[error("the token's algorithm is not that of its key")]
+    #[error("the token's algorithm does not match its key")]
     Algorithm,
     /// The signature does not verify with the key.
-    #[error("the token's signature is wrong")]
+    #[error("the token's signature is invalid")]
     Signature,
     /// The token has expired.
     #[error("the token has expired: log in again")]
     Expired,
     /// The token is not valid yet.
-    #[error("the token is not valid yet: compare the clocks")]
+    #[error("the token is not valid yet: check for clock skew")]
     NotYetValid,
     /// The token is from a different issuer.
-    #[error("the token is of another issuer")]
+    #[error("the token is from a different issuer")]
     Issuer,
     /// The token is for a different audience.
     #[error("the token is meant for another audience")]
@@ -136,7 +136,7 @@ impl Issuer {
         let keys: Vec<VerificationKey> = set.keys.iter().filter_map(key).collect();
         if keys.is_empty() {
             return Err(
-                "the issuer has no key that signs and can be checked (ES, PS, RS or EdDSA)".to_owned()
+                "the issuer has no supported signing key (ES, PS, RS or EdDSA)".to_owned()
             );
         }
         *self.keys.write().unwrap_or_else(PoisonError::into_inner) = keys;
@@ -203,7 +203,7 @@ impl Issuer {
         let claim = &self.config.name_claim;
         let claim_error = |reason: String| TokenError::Claim { claim: claim.clone(), reason };
         let name = claims.get(claim).and_then(serde_json::Value::as_str);
-        let name = name.ok_or_else(|| claim_error("it is missing, and says who asks".to_owned()))?;
+        let name = name.ok_or_else(|| claim_error("it is missing, but is required to identify the caller".to_owned()))?;
         let kind = if self.config.services.contains(name) {
             PrincipalKind::Service
         } else {
@@ -214,7 +214,7 @@ impl Issuer {
         #[allow(
             clippy::cast_possible_truncation,
             clippy::cast_sign_loss,
-            reason = "it saturates, which ends it at once or never"
+            reason = "the cast saturates, so the token expires either immediately or never"
         )]
         let expires_at = (expires_at as u64).saturating_add(self.config.clock_skew_seconds);
         Ok((Principal::new(kind, name).map_err(claim_error)?, expires_at))
@@ -224,7 +224,7 @@ impl Issuer {
 /// Converts a JWK to a signature verification key with its single allowed algorithm.
 #[allow(
     clippy::wildcard_enum_match_arm,
-    reason = "keys of other kinds, and what the library adds, sign nothing here"
+    reason = "other key types, including any that the library adds, are not accepted"
 )]
 fn key(jwk: &Jwk) -> Option<VerificationKey> {
     if !matches!(jwk.common.public_key_use, None | Some(PublicKeyUse::Signature)) {
@@ -248,7 +248,7 @@ fn key(jwk: &Jwk) -> Option<VerificationKey> {
 
 #[allow(
     clippy::wildcard_enum_match_arm,
-    reason = "most of the library's algorithms encrypt, and secrets sign nothing here"
+    reason = "most of the library's algorithms are for encryption, and shared secrets are not accepted"
 )]
 fn algorithm(key_algorithm: KeyAlgorithm) -> Option<Algorithm> {
     Some(match key_algorithm {
@@ -267,7 +267,7 @@ fn algorithm(key_algorithm: KeyAlgorithm) -> Option<Algorithm> {
 
 #[allow(
     clippy::wildcard_enum_match_arm,
-    reason = "the library adds faults; whatever else is wrong, the token is not read"
+    reason = "the library may add error kinds, and any other error means a malformed token"
 )]
 fn token_error(kind: &ErrorKind) -> TokenError {
     match kind {
@@ -281,7 +281,7 @@ fn token_error(kind: &ErrorKind) -> TokenError {
             TokenError::Claim { claim: claim.clone(), reason: "it is missing".to_owned() }
         }
         ErrorKind::InvalidClaimFormat(claim) => {
-            TokenError::Claim { claim: claim.clone(), reason: "it cannot be read".to_owned() }
+            TokenError::Claim { claim: claim.clone(), reason: "it has an invalid format".to_owned() }
         }
         _other => TokenError::Malformed,
     }

@@ -15,7 +15,7 @@ pub(crate) static RING: CryptoProvider = CryptoProvider {
     key_utils: KeyUtils::new_unimplemented(),
 };
 
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "the library asks for this signature")]
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "the library requires this function signature")]
 fn no_signer(_algorithm: &Algorithm, _key: &EncodingKey) -> Result<Box<dyn JwtSigner>> {
     Err(ErrorKind::UnsupportedAlgorithm.into())
 }
@@ -28,7 +28,7 @@ enum SignatureCheck {
 
 /// Returns the verification method for an algorithm. Returns `None` for shared-secret algorithms, because the
 /// verifier could then also sign.
-#[allow(clippy::wildcard_enum_match_arm, reason = "the library may add algorithms, which are not taken")]
+#[allow(clippy::wildcard_enum_match_arm, reason = "the library may add algorithms, which are not accepted")]
 fn verification_method(algorithm: Algorithm) -> Option<SignatureCheck> {
     Some(match algorithm {
         Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512 => return None,
@@ -51,7 +51,7 @@ struct RingVerifier {
     key: DecodingKeyKind,
 }
 
-#[allow(clippy::trivially_copy_pass_by_ref, reason = "the library asks for this signature")]
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "the library requires this function signature")]
 fn verifier(algorithm: &Algorithm, key: &DecodingKey) -> Result<Box<dyn JwtVerifier>> {
     let method = verification_method(*algorithm).filter(|_| key.family() == algorithm.family());
     let method = method.ok_or(ErrorKind::UnsupportedAlgorithm)?;

@@ -1,6 +1,6 @@
 //! Tests the on-disk audit log.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_access::audit::{AuditEntry, AuditFileLimits, AuditLog, AuditQuery, format_timestamp, read};
 use std::io::Write as _;
@@ -42,7 +42,7 @@ fn entries_are_found_by_principal_operation_and_time() {
         count(AuditQuery { who: "person/li".into(), op: "write_off".into(), ..AuditQuery::default() }),
         3
     );
-    assert_eq!(count(AuditQuery { to: "2024-10-04".into(), ..AuditQuery::default() }), 6, "all of the day");
+    assert_eq!(count(AuditQuery { to: "2024-10-04".into(), ..AuditQuery::default() }), 6, "includes the whole day");
     assert_eq!(count(AuditQuery { from: "2024-10-05".into(), ..AuditQuery::default() }), 1);
     let latest = log.read(&AuditQuery { limit: 2, ..AuditQuery::default() }).unwrap();
     assert_eq!(latest, [entry(5, "person/he", "write_off"), entry(86_400, "person/li", "repay")]);

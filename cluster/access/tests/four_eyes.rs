@@ -1,6 +1,6 @@
 //! Tests grant changes, proposals, and maker-checker approval by two distinct people.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_access::access::AccessCommand;
 use fen_access::check::{ApprovalRole, Coverage, EventAttributes};
@@ -91,18 +91,18 @@ fn enforced_grants_need_approval_and_keep_two_officers() {
     let content = serde_json::to_string(&request).unwrap();
     let proposal = propose(&mut access, Operation::Grant, &content, "sun", 3);
     let early = change(&mut access, order(request.clone(), "sun", 3, Some(proposal.id)));
-    assert!(early.is_err(), "not released yet");
+    assert!(early.is_err(), "not approved yet");
     assert!(approve(&mut access, &proposal, "sun", 4).unwrap_err().contains("another person"));
     assert!(approve(&mut access, &proposal, "clerk-1", 4).unwrap_err().contains("lacks the role"));
     approve(&mut access, &proposal, "wu", 4).unwrap();
     let other = grant("clerk-2", Role::Releaser, Scope::default());
-    assert!(change(&mut access, order(other, "sun", 5, Some(proposal.id))).is_err(), "bound to its content");
+    assert!(change(&mut access, order(other, "sun", 5, Some(proposal.id))).is_err(), "an approval is bound to its content");
     for _twice in 0..2 {
         change(&mut access, order(request.clone(), "sun", 5, Some(proposal.id))).unwrap();
     }
     let granted = access.grants().last().unwrap();
     assert_eq!((&granted.granted_by, &granted.released_by), (&Some(principal("sun")), &Some(principal("wu"))));
-    assert_eq!(access.grants().len(), 6, "asked for twice, it is done once");
+    assert_eq!(access.grants().len(), 6, "a repeated request is applied once");
 
     // Replaying an approved grant does not restore a revoked role.
     let revoke = AccessCommand::Revoke { principal: principal("clerk-2"), role: None };
@@ -155,7 +155,7 @@ fn proposal_is_bound_to_content_expires_and_can_be_withdrawn() {
     assert_eq!(
         (repeated.id, access.proposals().iter().count()),
         (proposal.id, 1),
-        "asked for again it is the same"
+        "a repeated request returns the same proposal"
     );
 
     let other = Proposal { content: "loan 18".into(), ..proposal.clone() };
@@ -214,7 +214,7 @@ fn grant_is_limited_to_its_scope() {
     assert!(matches!(admit(&events[..1]), Rejection::NeedsApproval { .. }));
     assert!(
         matches!(admit(&events), Rejection::OutOfScope { .. }),
-        "nobody is asked to release what is not theirs"
+        "no approval is requested for an out-of-scope event"
     );
     // A second role adds to the first. Granting the same role again replaces it.
     let dollars = Scope { ledgers: [840].into(), ..Scope::default() };
@@ -238,7 +238,7 @@ fn grant_is_limited_to_its_scope() {
     change(&mut access, order(AccessCommand::Revoke { principal: principal("clerk-1"), role: None }, "sun", 4, None))
         .unwrap();
     assert!(access.authorize(Some(&principal("clerk-1")), Operation::CreateTransfers).is_err());
-    assert_eq!(access.number(&principal("clerk-1")), 1, "the log goes on knowing who it was");
+    assert_eq!(access.number(&principal("clerk-1")), 1, "the log can still identify the principal");
     assert_eq!(access.principal_by_number(1), Some(&principal("clerk-1")));
     assert_eq!((access.principal_by_number(0), access.number(&principal("nobody"))), (None, 0));
 

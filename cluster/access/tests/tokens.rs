@@ -1,6 +1,6 @@
 //! Tests tokens from a mock issuer: valid ones are accepted, and each kind of invalid one is rejected.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -98,7 +98,7 @@ fn a_token_names_a_person_or_a_service() {
     assert_eq!(principal_of(&token), Err(TokenError::UnknownKey));
     assert!(principal_of(&ed_dsa_token).is_ok());
     assert!(issuer.set_keys("{}").is_err());
-    assert!(principal_of(&ed_dsa_token).is_ok(), "keys that cannot be read change nothing");
+    assert!(principal_of(&ed_dsa_token).is_ok(), "an invalid key set changes nothing");
 }
 
 #[test]

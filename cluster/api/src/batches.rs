@@ -22,7 +22,7 @@ use fen_terms::{Period, PeriodUnit};
 pub const ENTRIES_MAX: u32 = 1_000;
 
 const UNSUPPORTED_ENTRY: ClientError =
-    ClientError::Garbled("an entry of the registry that this release does not know");
+    ClientError::Garbled("registry entry not supported by this release");
 
 message_mappings! {
     BatchFile as BatchFile {
@@ -44,7 +44,7 @@ impl MessageField<u32> for Acceptance {
 
     fn from_wire(wire_value: &u32) -> Result<Self, String> {
         let known = (0..).zip(ACCEPTANCES).find(|(number, _)| number == wire_value);
-        known.map(|(_, known)| known).ok_or_else(|| "is of another release".to_owned())
+        known.map(|(_, known)| known).ok_or_else(|| "is not supported by this release".to_owned())
     }
 }
 
@@ -55,7 +55,7 @@ impl MessageField<u32> for BatchState {
 
     fn from_wire(wire_value: &u32) -> Result<Self, String> {
         let known = u16::try_from(*wire_value).ok().and_then(Self::from_number);
-        known.ok_or_else(|| "is of another release".to_owned())
+        known.ok_or_else(|| "is not supported by this release".to_owned())
     }
 }
 
@@ -65,7 +65,7 @@ pub fn entry_message(entry: &BatchEntry) -> wire::BatchEntry {
 }
 
 /// Decodes a registry entry. Returns `None` if this release does not support it.
-#[allow(clippy::needless_pass_by_value, reason = "programs of released versions give it away")]
+#[allow(clippy::needless_pass_by_value, reason = "callers written for released versions pass it by value")]
 pub fn entry(message: wire::BatchEntry) -> Option<BatchEntry> {
     BatchEntry::from_wire(&message).ok()
 }
@@ -244,7 +244,7 @@ impl Client {
         };
         let response = call!(self.call, batches.moved(message)).await?;
         if response.amounts.len() != events.len() {
-            return Err(ClientError::Garbled("not one amount for each event"));
+            return Err(ClientError::Garbled("expected one amount per event"));
         }
         Ok(LoanEventAmounts {
             account: response.account_id.map(|id| AccountId::new(wide(Some(id)))),

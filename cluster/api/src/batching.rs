@@ -114,7 +114,7 @@ pub(crate) async fn submit(client: &impl BatchSender, transfers: &[Transfer]) ->
         // responses.
         tokio::spawn(run_batcher(client.clone()));
     }
-    reply_rx.await.unwrap_or(Err(ClientError::Garbled("the client was stopped before there was one")))
+    reply_rx.await.unwrap_or(Err(ClientError::Garbled("the client shut down before a response arrived")))
 }
 
 /// Makes one call after another until the queue is empty.
@@ -201,7 +201,7 @@ mod tests {
         distribute(vec![one, two, three], &[result(1), result(2), result(3), result(4)]);
         assert_eq!(first_rx.try_recv().unwrap().unwrap(), [result(1)]);
         assert_eq!(second_rx.try_recv().unwrap().unwrap(), [result(2), result(3)]);
-        assert_eq!(third_rx.try_recv().unwrap().unwrap(), [result(4)], "found too short by its caller");
+        assert_eq!(third_rx.try_recv().unwrap().unwrap(), [result(4)], "the caller detects that this is too short");
     }
 
     #[test]

@@ -52,7 +52,7 @@ mod tests {
     #[test]
     fn waits_for_returning_clients_and_backs_off_otherwise() {
         let mut batching_delay = BatchingDelay::default();
-        assert_eq!(batching_delay.expected(0), 0, "nobody has travelled yet");
+        assert_eq!(batching_delay.expected(0), 0, "no batch has been sent yet");
         batching_delay.sets_out(20, 0);
         assert_eq!(batching_delay.expected(12), 32);
         batching_delay.sets_out(32, 32);
@@ -65,6 +65,6 @@ mod tests {
             waits += u32::from(expected > 0);
             batching_delay.sets_out(2, expected);
         }
-        assert!(waits < 15, "{waits} waited in vain");
+        assert!(waits < 15, "{waits} unnecessary waits");
     }
 }

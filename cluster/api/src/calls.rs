@@ -17,8 +17,8 @@ use fen_book::{
 use fen_connection::Report;
 
 fn validate_results<T>(decoded: Option<Vec<T>>, count: usize) -> Result<Vec<T>, ClientError> {
-    let decoded = decoded.ok_or(ClientError::Garbled("a status that this release does not know"))?;
-    if decoded.len() == count { Ok(decoded) } else { Err(ClientError::Garbled("not one result for each event")) }
+    let decoded = decoded.ok_or(ClientError::Garbled("status not supported by this release"))?;
+    if decoded.len() == count { Ok(decoded) } else { Err(ClientError::Garbled("expected one result per event")) }
 }
 
 impl Client {
@@ -99,7 +99,7 @@ impl Client {
             .iter()
             .map(records::position)
             .collect();
-        found.map_err(|_| ClientError::Garbled("an account that no book could hold"))
+        found.map_err(|_| ClientError::Garbled("invalid account record"))
     }
 
     /// Returns the accounts that match a filter, across all shards.
@@ -112,7 +112,7 @@ impl Client {
             .filter_map(|found| found.account.as_ref())
             .map(records::account)
             .collect();
-        accounts.map_err(|_| ClientError::Garbled("an account that no book could hold"))
+        accounts.map_err(|_| ClientError::Garbled("invalid account record"))
     }
 
     /// Returns the transfers that match a filter, across all shards.
@@ -143,14 +143,14 @@ impl Client {
             .iter()
             .map(replies::deposit)
             .collect::<Option<_>>();
-        outcomes.ok_or(ClientError::Garbled("a status of another release"))
+        outcomes.ok_or(ClientError::Garbled("status not supported by this release"))
     }
 
     /// Runs a report and returns each result in the JSON format of `fen exec`, or `None` for an id that does
     /// not exist.
     pub async fn report(&self, report: &Report) -> Result<Vec<Option<String>>, ClientError> {
         let found = report.answers(&[self.execute(&report.line()).await?]);
-        let found = found.map_err(|_| ClientError::Garbled("a report that cannot be read"))?;
+        let found = found.map_err(|_| ClientError::Garbled("malformed report"))?;
         Ok(found.documents().into_iter().map(|found| found.map(|document| document.0)).collect())
     }
 

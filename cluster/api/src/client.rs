@@ -110,7 +110,7 @@ impl Client {
         options: ClientOptions,
     ) -> Result<Self, ClientError> {
         if addresses.is_empty() {
-            return Err(ClientError::Setup("no address of any node".to_owned()));
+            return Err(ClientError::Setup("no node address specified".to_owned()));
         }
         let nodes = Nodes::from_addresses(addresses, options.security.as_ref())?;
         Ok(Self::from_parts(nodes, options, token, true))
@@ -137,7 +137,7 @@ impl Client {
     /// Returns an error if the text contains a line break or another control character.
     pub fn giving_reason(mut self, reason: &str) -> Result<Self, ClientError> {
         let reason = HeaderValue::from_bytes(reason.as_bytes())
-            .map_err(|_| ClientError::Setup("a reason is one line of text".to_owned()))?;
+            .map_err(|_| ClientError::Setup("the reason must be a single line of text".to_owned()))?;
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
             shared.reason = Some(reason);
         }
@@ -196,7 +196,7 @@ impl Client {
     ) -> Result<Vec<PackedResult>, ClientError> {
         let message = wire::PackedBatch { kind: kind.into(), records };
         let reply = call!(self.call, ledger.submit(message)).await?;
-        records::unpack_results(&reply.results).ok_or(ClientError::Garbled("results of the wrong size"))
+        records::unpack_results(&reply.results).ok_or(ClientError::Garbled("results have an invalid length"))
     }
 
     /// Returns the current state of the accounts.
@@ -207,7 +207,7 @@ impl Client {
             .iter()
             .map(|found| found.account.as_ref().map(records::account).transpose())
             .collect::<Result<_, _>>()
-            .map_err(|_| ClientError::Garbled("an account that no book could hold"))
+            .map_err(|_| ClientError::Garbled("invalid account record"))
     }
 
     /// Returns the transfers with these ids.
@@ -241,7 +241,7 @@ impl Client {
         let message = wire::PositionRequest { account_id: records::halves(id.get()) };
         let position = call!(self.call, ledger.get_position(message)).await?;
         let account = position.account.as_ref().map(records::account).transpose();
-        let account = account.map_err(|_| ClientError::Garbled("an account that no book could hold"))?;
+        let account = account.map_err(|_| ClientError::Garbled("invalid account record"))?;
         let pendings = position.pendings.iter().map(records::open_pending).collect();
         Ok(account.map(|account| (account, pendings)))
     }
@@ -348,7 +348,7 @@ impl Client {
         for (replica, found) in reply.members.iter_mut().zip(found) {
             match found {
                 Ok(errors) => replica.faults.extend(errors),
-                Err(error) => replica.faults.push(format!("its loans were not all looked at: {error}")),
+                Err(error) => replica.faults.push(format!("not all of its loans were checked: {error}")),
             }
         }
         Ok(reply)
@@ -365,7 +365,7 @@ impl Client {
             let message = wire::VerifyLoansRequest { group: replica.group, node: replica.node, first };
             let reply = call!(self.call, cluster.verify_loans(message)).await?;
             if reply.next <= first {
-                return Err(ClientError::Refused("it has fewer loans than it had".to_owned()));
+                return Err(ClientError::Refused("the replica has fewer loans than it first reported".to_owned()));
             }
             on_progress(u64::from(reply.next - first));
             errors.extend(reply.faults);
@@ -473,7 +473,7 @@ impl Client {
                 None => {
                     self.nodes(|nodes| nodes.mark_failed(index));
                     (attempt_timeout, probe_timeout) = (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
-                    "nothing in time".to_owned()
+                    "timed out".to_owned()
                 }
             };
             if Instant::now() + backoff >= deadline || self.shared.first_response.is_timed_out(started) {
@@ -563,7 +563,7 @@ pub(crate) fn id_message(id: u128) -> wire::Uint128 {
 pub(crate) fn transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ClientError> {
     let decode = |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::transfer).transpose();
     let transfers: Result<_, String> = message.found.iter().map(decode).collect();
-    transfers.map_err(|_| ClientError::Garbled("a transfer that no book could hold"))
+    transfers.map_err(|_| ClientError::Garbled("invalid transfer record"))
 }
 
 fn outcomes<S>(
@@ -572,12 +572,12 @@ fn outcomes<S>(
     status: impl Fn(u16) -> Option<S>,
 ) -> Result<Vec<Outcome<S>>, ClientError> {
     if results.len() != count {
-        return Err(ClientError::Garbled("not one result for each event"));
+        return Err(ClientError::Garbled("expected one result per event"));
     }
     let outcome = |result: PackedResult| {
         let status = status(result.status)?;
         Some(Outcome { timestamp: result.timestamp, status })
     };
     let outcomes: Option<_> = results.into_iter().map(outcome).collect();
-    outcomes.ok_or(ClientError::Garbled("a status that this release does not know"))
+    outcomes.ok_or(ClientError::Garbled("status not supported by this release"))
 }

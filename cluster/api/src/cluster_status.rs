@@ -3,7 +3,7 @@
 //! Each group is reported from its leader's view. Unresponsive nodes are listed, and the rest is still
 //! reported.
 
-#[allow(deprecated, reason = "programs written for release 0.2.0 know it by this name")]
+#[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
 pub use crate::deprecated::Answer;
 
 use crate::wire;
@@ -140,9 +140,9 @@ impl ClusterStatus {
             return None;
         }
         Some(if oldest == newest {
-            format!("version {active} is in force, all nodes know {newest}: fen cluster upgrade")
+            format!("version {active} is active, all nodes support {newest}: run fen cluster upgrade")
         } else {
-            format!("version {active} is in force until all nodes know {newest}")
+            format!("version {active} stays active until all nodes support {newest}")
         })
     }
 }

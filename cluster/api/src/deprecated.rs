@@ -1,31 +1,31 @@
 //! Deprecated aliases for names from earlier releases. Each is exported from its original path.
 
-#![allow(deprecated, reason = "they are declared here")]
+#![allow(deprecated, reason = "this module declares the deprecated aliases")]
 
 use crate::client::ClientFuture;
 use crate::{BATCHING_DELAY_TIMEOUT, BatchingDelay, report, cluster_status, problems};
 use std::time::Duration;
 
 /// The name of [`BATCHING_DELAY_TIMEOUT`] in release 0.1.0.
-#[deprecated(note = "it is called `BATCHING_DELAY_PATIENCE`")]
+#[deprecated(note = "renamed to `BATCHING_DELAY_PATIENCE`")]
 pub const COMPANY_PATIENCE: Duration = BATCHING_DELAY_TIMEOUT;
 
 /// The name of [`BatchingDelay`] in release 0.1.0.
-#[deprecated(note = "it is called `BatchingDelay`")]
+#[deprecated(note = "renamed to `BatchingDelay`")]
 pub type Company = BatchingDelay;
 
 /// The name of [`ClientFuture`] in release 0.2.0.
-#[deprecated(note = "it is called `ClientFuture`")]
+#[deprecated(note = "renamed to `ClientFuture`")]
 pub type Asked<'a, T> = ClientFuture<'a, T>;
 
 /// The name of [`NodeStatusResponse`](standing::StatusAnswer) in release 0.2.0.
-#[deprecated(note = "it is called `StatusAnswer`")]
+#[deprecated(note = "renamed to `StatusAnswer`")]
 pub type Answer = cluster_status::NodeStatusResponse;
 
 /// The name of [`ClusterReport`](report::ClusterReport) in release 0.2.0.
-#[deprecated(note = "it is called `ClusterReport`")]
+#[deprecated(note = "renamed to `ClusterReport`")]
 pub type Told = report::ClusterReport;
 
 /// The name of [`Problem`](troubles::Problem) in release 0.2.0.
-#[deprecated(note = "it is called `Problem`")]
+#[deprecated(note = "renamed to `Problem`")]
 pub type Trouble = problems::Problem;

@@ -41,7 +41,7 @@ impl Client {
         let candidates = group.lags.iter().filter(|lag| group.voters.contains(&lag.node) && !lag.is_unheard);
         let to = candidates.min_by_key(|lag| lag.entries).map(|lag| lag.node).ok_or_else(|| {
             let name = name(group_id);
-            ClientError::Refused(format!("{name}: no other member can lead it: it stops with node {node}"))
+            ClientError::Refused(format!("{name}: no other replica can become leader, so it will be unavailable once node {node} stops"))
         })?;
         self.transfer_leader(group_id, to).await?;
         let deadline = Instant::now() + LEADER_CHANGE_TIMEOUT;
@@ -53,7 +53,7 @@ impl Client {
             }
             if Instant::now() > deadline {
                 return Err(ClientError::Refused(format!(
-                    "{} has not changed its leader: ask again",
+                    "{} has not changed its leader: retry the command",
                     name(group_id)
                 )));
             }

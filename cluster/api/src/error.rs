@@ -16,7 +16,7 @@ pub enum ClientError {
         last: String,
     },
     /// The cluster rejected the request as invalid. Retrying will not help.
-    #[error("refused: {0}")]
+    #[error("rejected: {0}")]
     Refused(String),
     /// A node's disk is full, and it accepts no writes until space is freed. The request had no effect.
     #[error("no room: {0}")]
@@ -25,7 +25,7 @@ pub enum ClientError {
     #[error("{0}")]
     Setup(String),
     /// The response violates the protocol, because of a version mismatch or corruption.
-    #[error("the answer cannot be read: {0}")]
+    #[error("malformed response: {0}")]
     Garbled(&'static str),
 }
 

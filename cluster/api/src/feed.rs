@@ -26,7 +26,7 @@ pub fn feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, String> 
         from: from.map_err(|error: fen_ledger::LedgerError| error.to_string())?,
         limit: if message.limit == 0 { PAGE_SIZE } else { message.limit.min(PAGE_SIZE) },
         ledger: message.ledger,
-        code: code.map_err(|_| "code: the largest is 65535".to_owned())?,
+        code: code.map_err(|_| "code must be at most 65535".to_owned())?,
         product: message.product_id.map(|id| records::wide(Some(id))),
     })
 }

@@ -77,7 +77,7 @@ pub use client::{Client, ClientFuture, ClientOptions};
 pub use error::ClientError;
 pub use feed::Feed;
 pub use network::Network;
-#[allow(deprecated, reason = "programs written for earlier releases know them by these names")]
+#[allow(deprecated, reason = "programs written for earlier releases use these names")]
 pub use deprecated::{Asked, COMPANY_PATIENCE, Company};
 pub use security::ClientSecurity;
 pub use cluster_status::ClusterStatus;

@@ -50,7 +50,7 @@ macro_rules! fields {
 }
 
 fn narrow_to_u16(value: u32) -> Result<u16, String> {
-    u16::try_from(value).map_err(|_| format!("is {value}; the largest is 65535"))
+    u16::try_from(value).map_err(|_| format!("is {value}; the maximum is 65535"))
 }
 
 fields! {
@@ -75,11 +75,11 @@ fields! {
     TransferFlags as u32: |flags| u32::from(flags.bits()), |wire_value| narrow_to_u16(*wire_value).map(Self::from_bits);
     String as String: |text| text.clone(), |wire_value| Ok(wire_value.clone());
     Arc<str> as String: |text| text.to_string(), |wire_value| Ok(Self::from(wire_value.as_str()));
-    [u8; 32] as Vec<u8>: |hash| hash.to_vec(), |wire_value| wire_value[..].try_into().map_err(|_| "is no hash".to_owned());
+    [u8; 32] as Vec<u8>: |hash| hash.to_vec(), |wire_value| wire_value[..].try_into().map_err(|_| "is not a valid hash".to_owned());
     Total as String: |total| total.to_string(), |wire_value| wire_value.parse().map_err(str::to_owned);
     Money as String: |money| money.get().to_string(), |wire_value| match wire_value.as_str() {
         "" => Ok(Self::ZERO),
-        digits => digits.parse().map(Self::new).map_err(|_| "is no amount".to_owned()),
+        digits => digits.parse().map(Self::new).map_err(|_| "is not a valid amount".to_owned()),
     };
 }
 

@@ -65,7 +65,7 @@ impl Network {
             .worker_threads(2)
             .enable_all()
             .build()
-            .map_err(|error| ClientError::Setup(format!("no thread can be started: {error}")))?;
+            .map_err(|error| ClientError::Setup(format!("cannot start a thread: {error}")))?;
         let clients = {
             let _runtime_guard = runtime.enter();
             (0..connections.max(1)).map(|_| connect()).collect::<Result<_, _>>()?
@@ -195,7 +195,7 @@ impl Connection for Network {
                 Answer::Report(
                     request
                         .answers(&replies?)
-                        .map_err(|_| ClientError::Garbled("a report of another release"))?,
+                        .map_err(|_| ClientError::Garbled("report not supported by this release"))?,
                 )
             }
             Query::Moved { loan, events } => Answer::Moved(self.block_on(client.moved(loan, &events))?),
@@ -262,7 +262,7 @@ impl Connection for Network {
 
 async fn send_loan_command(client: &Client, command: &LoanCommand) -> Result<LoanReply, ClientError> {
     replies::loan_reply(command, &client.loans(command).await?)
-        .ok_or(ClientError::Garbled("a reply to another command, or one of another release"))
+        .ok_or(ClientError::Garbled("the reply is for a different command or is not supported by this release"))
 }
 
 async fn send(client: &Client, command: &Body) -> Result<Reply, ClientError> {
@@ -288,7 +288,7 @@ async fn send(client: &Client, command: &Body) -> Result<Reply, ClientError> {
             Reply::Batch(client.batch(&order).await?)
         }
         Body::Behave(_) | Body::Caller(_) | Body::Pulse => {
-            return Err(ClientError::Setup("a cluster gives itself this command".to_owned()));
+            return Err(ClientError::Setup("this command is internal to the cluster and cannot be submitted by a client".to_owned()));
         }
     })
 }
@@ -318,7 +318,7 @@ impl ReplySender {
 
 impl Drop for ReplySender {
     fn drop(&mut self) {
-        self.complete(Err(ConnectionError::Unreachable("an answer was lost inside this process".to_owned())));
+        self.complete(Err(ConnectionError::Unreachable("internal error: the task ended without a response".to_owned())));
     }
 }
 

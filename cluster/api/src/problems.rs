@@ -3,7 +3,7 @@
 //! The primary check is whether customers can pay, that is, whether each shard can commit now. The other
 //! checks find what may soon prevent that.
 
-#[allow(deprecated, reason = "programs written for release 0.2.0 know it by this name")]
+#[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
 pub use crate::deprecated::Trouble;
 
 pub use crate::cluster_status::name;
@@ -62,8 +62,8 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Problem> {
     problems.extend(blocking_split(status));
     if status.has_left {
         problems.push(Problem::new(
-            format!("node {} has left the cluster: what it says of the others is old", status.reply.node),
-            "stop it (systemctl stop fen), and ask another node",
+            format!("node {} has left the cluster: its view of the other nodes is stale", status.reply.node),
+            "stop it (systemctl stop fen) and query another node",
         ));
     }
     let rejected = rejected_nodes(status);
@@ -73,13 +73,13 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Problem> {
     let rejection_problems = rejected.iter().map(|reason| {
         Problem::new(
             (*reason).clone(),
-            "the reason says what to do; until then its peers do not talk with it",
+            "follow the remedy in the message; until then its peers reject its connections",
         )
     });
     problems.extend(rejection_problems);
     let unresponsive = status.silent.iter().filter(|(node, _)| !is_rejected(node)).map(|(node, error)| {
         Problem::new(
-            format!("node {node} does not answer: {error}"),
+            format!("node {node} is not responding: {error}"),
             "start it (systemctl start fen); if its addresses have changed: fen cluster move-node; if its disk is lost: fen cluster replace-node",
         )
     });
@@ -127,22 +127,23 @@ fn site_problem(status: &ClusterStatus) -> Option<Problem> {
     if let Some(fence) = &status.reply.fence {
         let successor = if fence.site.is_empty() { "another site" } else { &fence.site };
         return Some(Problem::new(
-            format!("this site is shut out: {successor} takes its place"),
-            "its customers are served there; the way home is in ops/runbooks/SecondSite.md",
+            format!("this site is fenced: {successor} has taken over"),
+            "customers are served by that site; to fail back, see ops/runbooks/SecondSite.md",
         ));
     }
     let standby = status.reply.standby.as_ref()?;
     let seconds = count(standby.behind_ms / 1_000);
     let description = if !standby.fault.is_empty() {
-        format!("standby {} cannot follow, and is {seconds} s behind: {}", standby.site, standby.fault)
+        format!("standby {} cannot replicate and is {seconds} s behind: {}", standby.site, standby.fault)
     } else if standby.behind_ms > STANDBY_BEHIND_MS {
-        format!("standby {} is {seconds} s behind: so much would be lost with the other site", standby.site)
+        format!("standby {} is {seconds} s behind: this much data would be lost if the other site failed", standby.site)
     } else {
         return None;
     };
     Some(Problem::new(
         description,
-        "see that the other site archives its logs, and that they come here: ops/runbooks/FenStandbyBehind.md",
+        "check that the other site archives its logs and that they reach this site: \
+         ops/runbooks/FenStandbyBehind.md",
     ))
 }
 
@@ -170,8 +171,9 @@ fn unreachable_replicas(status: &ClusterStatus) -> Vec<Problem> {
     let unresponsive: BTreeSet<(u64, u64)> = unresponsive.filter(|(node, _)| !lost.contains(node)).collect();
     let problem = |(node, leader): (u64, u64)| {
         Problem::new(
-            format!("node {node} runs, but does not answer node {leader}: it gets no entries from there"),
-            "see to the network and the firewall between the two, at its address for peers",
+            format!("node {node} is running but not responding to node {leader}, so it receives no entries \
+                 from it"),
+            "check the network and firewall between the two nodes, at the peer address",
         )
     };
     unresponsive.into_iter().map(problem).collect()
@@ -189,8 +191,9 @@ fn time_ahead(status: &ClusterStatus) -> Vec<Problem> {
     let ahead = smallest.into_iter().filter(|(_, ms)| *ms > TIME_AHEAD_MS);
     let problem = |(group, ms): (u32, u64)| {
         Problem::new(
-            format!("{}: its payments are stamped {} s ahead of the clock", name(group), count(ms / 1_000)),
-            "a leader's clock was wrong; see that all are right now (chronyc tracking). The stamps go half as fast until they are met",
+            format!("{}: payment timestamps are {} s ahead of the clock", name(group), count(ms / 1_000)),
+            "a leader's clock was wrong; check that all clocks are correct now (chronyc tracking). \
+             Timestamps advance at half speed until the clock catches up",
         )
     };
     ahead.map(problem).collect()
@@ -202,16 +205,17 @@ fn commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<P
     let probes: Vec<&wire::GroupHealth> = probes.filter(|probes| probes.group == group.group).collect();
     let name = name(group.group);
     let impact = if group.group == 0 {
-        "nothing about the cluster can be changed"
+        "the cluster configuration cannot be changed"
     } else {
         "its customers cannot pay"
     };
-    let remedy = "start the nodes that do not answer, make room where a disk is full; most of its voters have to run and reach each other";
+    let remedy = "start the unresponsive nodes and free space on full disks; a quorum of voters must be running \
+         and able to reach each other";
     let reason = match probes.first() {
         Some(_) if probes.iter().any(|probes| probes.fault.is_empty()) => return None,
         Some(first) => first.fault.clone(),
         // Nodes of earlier releases do not probe.
-        None if group.leader == 0 => "nobody leads it".to_owned(),
+        None if group.leader == 0 => "it has no leader".to_owned(),
         None => return None,
     };
     Some(Problem::new(format!("{name} cannot commit, {impact}: {reason}"), remedy))
@@ -229,8 +233,9 @@ fn partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Optio
     let nodes: Vec<String> = failed.iter().map(|(node, _)| node.to_string()).collect();
     let (nodes, name) = (nodes.join(", "), name(group.group));
     Some(Problem::new(
-        format!("{name} commits, but not what is asked of node {nodes}: {reason}"),
-        "see to the network between it and the leader; until then another member may lead: fen cluster transfer-leader",
+        format!("{name} can commit, but not requests sent through node {nodes}: {reason}"),
+        "check the network between that node and the leader; as a workaround, move leadership to \
+         another replica: fen cluster transfer-leader",
     ))
 }
 
@@ -256,7 +261,8 @@ fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Problem>) {
         let cause = if archive.fault.is_empty() { String::new() } else { format!(": {}", archive.fault) };
         problems.push(Problem::new(
             format!("{}: its log archive is {} s behind{cause}", name(archive.group), archive.behind_ms / 1_000),
-            "payments go on; see whether the folder of [archive] is there and has room: ops/runbooks/FenArchiveBehind.md",
+            "payments are not affected; check that the [archive] directory exists and has free \
+             space: ops/runbooks/FenArchiveBehind.md",
         ));
     }
 }
@@ -269,17 +275,18 @@ fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Pr
     // Not reported for a group that has already stopped, or that was never meant to survive a node failure.
     if voters > 1 && voters.saturating_sub(lost + 1) <= voters / 2 && status.commits(group) {
         let remedy = if lost > 0 {
-            "bring the lost nodes back before anything else is stopped"
+            "restore the lost nodes before stopping any other"
         } else {
-            "add a node, so that one can be lost: fen cluster add-node"
+            "add a node so that one failure can be tolerated: fen cluster add-node"
         };
-        problems.push(Problem::new(format!("{name}: with one more node lost it stops"), remedy));
+        problems.push(Problem::new(format!("{name}: one more node failure will stop it"), remedy));
     }
     // The lag of a replica that has not yet responded to a new leader is unknown.
     for lag in group.lags.iter().filter(|lag| lag.entries > LAG_ENTRIES_MAX && !lag.is_unheard) {
         problems.push(Problem::new(
-            format!("{name}: node {} lacks {} entries", lag.node, count(lag.entries)),
-            "wait if the number falls; else see whether the node runs, and how fast its disk and network are",
+            format!("{name}: node {} is {} entries behind", lag.node, count(lag.entries)),
+            "wait if the lag is falling; otherwise check that the node is running, and the speed of \
+             its disk and network",
         ));
     }
     problems
@@ -292,11 +299,11 @@ fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Problem>) {
     if health.disk_bytes > 0 && free < DISK_FREE_BYTES && free < health.disk_bytes / DISK_FREE_DIVISOR {
         problems.push(Problem::new(
             format!(
-                "node {node}: {} MiB of its disk are free, {} %",
+                "node {node}: only {} MiB of disk space is free ({} %)",
                 count(free >> 20),
                 free.saturating_mul(100) / health.disk_bytes
             ),
-            "make room before it is full: then the node takes no writes (fen archive moves old history away)",
+            "free disk space: a node with a full disk rejects writes (fen archive moves old history away)",
         ));
     }
     if health.clock_ahead_ms.abs() > CLOCK_SKEW_MS_MAX {
@@ -305,15 +312,16 @@ fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Problem>) {
             if health.clock_ahead_ms > 0 { "ahead of" } else { "behind" },
         );
         problems.push(Problem::new(
-            format!("node {node}: its clock is {}.{:03} s {direction} most others'", ms / 1_000, ms % 1_000),
-            "set it right (chronyc tracking, timedatectl); until then the node leads nothing if it is far off",
+            format!("node {node}: its clock is {}.{:03} s {direction} most other nodes", ms / 1_000, ms % 1_000),
+            "correct the clock (chronyc tracking, timedatectl); a node with a large clock skew does \
+             not lead any group",
         ));
     }
     if let Some(days) = health.certificate_days.filter(|days| *days < CERTIFICATE_DAYS) {
         let expiry = if days < 0 {
             "has expired".to_owned()
         } else {
-            format!("ends in {days} {}", plural(u64::from(days.unsigned_abs()), "day", "days"))
+            format!("expires in {days} {}", plural(u64::from(days.unsigned_abs()), "day", "days"))
         };
         problems.push(Problem::new(
             format!("node {node}: its certificate {expiry}"),
@@ -323,7 +331,7 @@ fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Problem>) {
     let rejected = |reason: &String| {
         Problem::new(
             format!("node {node}: {reason}"),
-            "the reason says what to do; until then the node takes no part",
+            "follow the remedy in the message; until then the node does not participate",
         )
     };
     problems.extend(health.refusals.iter().map(rejected));
@@ -365,7 +373,7 @@ mod tests {
         assert_eq!(found, ["shard 1 commits, but not what is asked of node 1: late"]);
         let found = descriptions(&groups, &[], &[health(1, "no room"), health(2, "no room")]);
         assert_eq!(found, ["shard 1 cannot commit, its customers cannot pay: no room"]);
-        assert!(descriptions(&[group(1, 0)], &[], &[])[0].contains("nobody leads it"), "told by an earlier release");
+        assert!(descriptions(&[group(1, 0)], &[], &[])[0].contains("nobody leads it"), "as reported by an earlier release");
     }
 
     #[test]
@@ -395,7 +403,7 @@ mod tests {
         assert_eq!(found, [reason, "shard 1: with one more node lost it stops"]);
         let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..health(1, "") };
         let found = descriptions(&[group(1, 1)], &[], &[detailed]);
-        assert_eq!(found, [reason, "shard 1: with one more node lost it stops"], "it runs, and is no voter");
+        assert_eq!(found, [reason, "shard 1: with one more node lost it stops"], "the node is running but does not count as a voter");
     }
 
     #[test]
@@ -428,7 +436,7 @@ mod tests {
         };
         assert!(
             descriptions(&[group(1, 1)], &[], &[ahead(1, 900), ahead(2, 40_000)]).is_empty(),
-            "the second one's clock is behind"
+            "the second node's clock is behind"
         );
         let found = descriptions(&[group(1, 1)], &[], &[ahead(1, 3_600_000), ahead(2, 3_601_000)]);
         assert_eq!(found, ["shard 1: its payments are stamped 3,600 s ahead of the clock"]);

@@ -67,7 +67,7 @@ pub fn path(hashes: &[Vec<u8>]) -> Option<Vec<TreeHash>> {
     hashes.iter().map(|bytes| hash(bytes)).collect()
 }
 
-const MALFORMED: ClientError = ClientError::Garbled("a hash, a sum or a record that is none");
+const MALFORMED: ClientError = ClientError::Garbled("invalid hash, total or record");
 
 impl Client {
     /// Returns the head that a digest records for one shard, or for all shards if `shard` is `0`.

@@ -74,7 +74,7 @@ fn results<S>(outcomes: &[Outcome<S>], describe_status: impl Fn(&S) -> (u16, &'s
         entry.name.clear();
         entry.name.push_str(name);
         bytes.put_u8(RESULTS_TAG);
-        entry.encode_length_delimited(&mut bytes).expect("a buffer grows");
+        entry.encode_length_delimited(&mut bytes).expect("the buffer grows as needed");
     }
     bytes.freeze()
 }

@@ -3,7 +3,7 @@
 //! These messages are internal to the cluster and not part of the client protocol. A node that does not
 //! support them is shown without a report.
 
-#[allow(deprecated, reason = "programs written for release 0.2.0 know it by this name")]
+#[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
 pub use crate::deprecated::Told;
 
 use crate::cluster_status::ClusterStatus;

@@ -194,13 +194,13 @@ impl Client {
         let message = wire::GeneralLedgerRequest { as_of: as_of.map(BusinessDate::get) };
         let lines: Option<_> =
             call!(self.call, ledger.get_general_ledger(message)).await?.lines.iter().map(line).collect();
-        lines.ok_or(ClientError::Garbled("a sum that is no number"))
+        lines.ok_or(ClientError::Garbled("a total is not a valid number"))
     }
 
     /// Returns the loan portfolio.
     pub async fn portfolio(&self) -> Result<Portfolio, ClientError> {
         portfolio(&call!(self.call, ledger.get_portfolio(wire::PortfolioRequest {})).await?)
-            .ok_or(ClientError::Garbled("a portfolio of another release"))
+            .ok_or(ClientError::Garbled("the portfolio is in the format of a different release"))
     }
 
     /// Returns the day-end status.

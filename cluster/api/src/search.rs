@@ -189,7 +189,7 @@ impl Client {
         let message = transfer_search_message(search, period, after);
         let found = call!(self.call, history.search_transfers(message)).await?;
         let transfers: Result<_, String> = found.transfers.iter().map(records::transfer).collect();
-        let transfers = transfers.map_err(|_| ClientError::Garbled("a transfer that no book could hold"))?;
+        let transfers = transfers.map_err(|_| ClientError::Garbled("a transfer record is invalid"))?;
         let errors = found.faults.into_iter().map(Arc::from).collect();
         Ok((FoundTransfers { transfers, faults: errors }, next(found.next)))
     }
@@ -204,7 +204,7 @@ impl Client {
         let message = account_search_message(search, period, after);
         let found = call!(self.call, history.search_accounts(message)).await?;
         let accounts: Result<_, String> = found.accounts.iter().map(records::account).collect();
-        let accounts = accounts.map_err(|_| ClientError::Garbled("an account that no book could hold"))?;
+        let accounts = accounts.map_err(|_| ClientError::Garbled("an account record is invalid"))?;
         Ok((accounts, next(found.next)))
     }
 
@@ -212,7 +212,7 @@ impl Client {
     pub async fn turnover(&self, request: &TurnoverQuery) -> Result<Turnovers, ClientError> {
         let message = turnover_message(request);
         turnovers(&call!(self.call, history.get_turnover(message)).await?)
-            .ok_or(ClientError::Garbled("a sum that is no number"))
+            .ok_or(ClientError::Garbled("a total is not a valid number"))
     }
 }
 
@@ -263,7 +263,7 @@ mod tests {
         let out_of_range = wire::Range { min: 70_000, max: u64::MAX };
         let none = wire::TransferSearch { code: Some(out_of_range), ..wire::TransferSearch::default() };
         let (min, max) = transfer_search(&none).unwrap().0.code.ends().unwrap();
-        assert!(min > max, "no transfer has such a code");
+        assert!(min > max, "the range must be empty");
         assert!(transfer_search(&wire::TransferSearch { flags: 1 << 16, ..none }).is_err());
     }
 

@@ -133,7 +133,7 @@ impl Client {
     ) -> Result<Option<(Statement, Option<String>)>, ClientError> {
         let message = statement_request(request, after);
         statement(&call!(self.call, ledger.get_statement(message)).await?)
-            .map_err(|_| ClientError::Garbled("an entry that no book could hold"))
+            .map_err(|_| ClientError::Garbled("a statement entry is invalid"))
     }
 
     /// Returns the postings made by one loan's events.
@@ -149,7 +149,7 @@ impl Client {
             limit,
         };
         loan_postings(&call!(self.call, ledger.get_loan_statement(message)).await?)
-            .map_err(|_| ClientError::Garbled("a transfer that no book could hold"))
+            .map_err(|_| ClientError::Garbled("a transfer record is invalid"))
     }
 }
 

@@ -46,7 +46,7 @@ pub(crate) async fn detect_tls_required(address: &str) -> Option<String> {
         stream.read_u8().await.ok()
     };
     let first = tokio::time::timeout(PROBE_TIMEOUT, probe).await.ok()??;
-    (first == ALERT).then(|| "the node wants certificates, and none were named".to_owned())
+    (first == ALERT).then(|| "the node requires TLS certificates, but none were specified".to_owned())
 }
 
 fn connector(security: &ClientSecurity) -> Option<(TlsConnector, ServerName<'static>)> {
@@ -67,37 +67,38 @@ fn connector(security: &ClientSecurity) -> Option<(TlsConnector, ServerName<'sta
 
 #[allow(
     clippy::wildcard_enum_match_arm,
-    reason = "the library adds reasons; only these are a person's to put right"
+    reason = "the library may add variants; only these can be fixed by the user"
 )]
 fn message(error: &io::Error) -> Option<String> {
     let reason = error.get_ref()?.downcast_ref::<Error>()?;
     let message = match reason {
-        Error::InvalidMessage(_) => "the node does not speak TLS: leave the certificates out",
+        Error::InvalidMessage(_) => "the node does not use TLS: omit the certificates",
         Error::InvalidCertificate(certificate_error) => match certificate_error {
             Wrong::Expired | Wrong::ExpiredContext { .. } => {
                 "the node's certificate has expired: issue a new one"
             }
             Wrong::NotValidYet | Wrong::NotValidYetContext { .. } => {
-                "the node's certificate is not valid yet: compare the clocks"
+                "the node's certificate is not valid yet: check the clocks"
             }
             Wrong::UnknownIssuer | Wrong::BadSignature => {
-                "the node's certificate is of another authority than the one in authority.pem"
+                "the node's certificate was not issued by the CA in authority.pem"
             }
             Wrong::NotValidForName | Wrong::NotValidForNameContext { .. } => {
-                "the node's certificate bears another name"
+                "the node's certificate does not match the server name"
             }
             _other => return Some(format!("the node's certificate cannot be used: {reason}")),
         },
         Error::AlertReceived(alert) => match alert {
             Alert::CertificateExpired => {
-                "the node says that the client's certificate has expired or is not valid yet: issue a new one, compare the clocks"
+                "the node reports that the client's certificate has expired or is not valid yet: \
+                 issue a new one or check the clocks"
             }
-            Alert::CertificateRevoked => "the node says that the client's certificate has been revoked",
+            Alert::CertificateRevoked => "the node reports that the client's certificate has been revoked",
             Alert::UnknownCA | Alert::DecryptError => {
-                "the node says that the client's certificate is of another authority than the cluster's"
+                "the node reports that the client's certificate was not issued by the cluster's CA"
             }
-            Alert::CertificateRequired => "the node wants a certificate, and none was shown",
-            _other => return Some(format!("the node refuses the client's certificate: {reason}")),
+            Alert::CertificateRequired => "the node requires a client certificate, but none was presented",
+            _other => return Some(format!("the node rejected the client's certificate: {reason}")),
         },
         _other => return None,
     };

@@ -55,7 +55,7 @@ fn header(text: &str) -> Option<HeaderValue> {
 fn read(file: &Path) -> Result<HeaderValue, String> {
     let text = std::fs::read_to_string(file).map_err(|error| format!("{}: {error}", file.display()))?;
     header(&text).ok_or_else(|| {
-        format!("{}: it holds no token, which is three parts with dots between", file.display())
+        format!("{}: the file does not contain a token (three parts separated by dots)", file.display())
     })
 }
 
@@ -65,7 +65,7 @@ impl Token {
     /// # Errors
     /// Returns an error if the text is not a token.
     pub fn new(text: &str) -> Result<Self, String> {
-        let header = header(text).ok_or("this is no token, which is three parts with dots between")?;
+        let header = header(text).ok_or("not a token: expected three parts separated by dots")?;
         Ok(Self(Arc::new(Mutex::new(TokenState { header, file: None }))))
     }
 

@@ -48,7 +48,7 @@ impl Host for Embedded {
             Credential::Link { principal, .. } => principal,
             Credential::Connection if self.is_open => "",
             Credential::Connection => return Err("follow the link that `fen console` printed".to_owned()),
-            Credential::Token(_) => return Err("a ledger in a directory takes no tokens".to_owned()),
+            Credential::Token(_) => return Err("an embedded ledger does not accept tokens".to_owned()),
         };
         let (books, customers) = (self.books.clone(), self.customers.clone());
         Ok(User { principal: principal.to_owned(), permissions: all_permissions(), books, customers, cluster: None })

@@ -22,7 +22,7 @@ use std::fmt::{Display, Write as _};
 macro_rules! words {
     ($(#[$doc:meta])* $table:ident { $($name:ident: $text:literal,)* }) => {
         $(#[$doc])*
-        #[allow(missing_docs, reason = "each says itself what it says")]
+        #[allow(missing_docs, reason = "each field is documented by its text")]
         #[derive(Debug)]
         pub struct $table { $(pub $name: &'static str,)* }
 
@@ -105,7 +105,7 @@ impl MessageCatalog {
         staff: Staff::ENGLISH,
         people: People::ENGLISH,
         rejections: staff::REJECTIONS,
-        rejected: "The books refuse it: {}.",
+        rejected: "Rejected by the ledger: {}.",
     };
 }
 

@@ -219,6 +219,6 @@ mod tests {
         assert_eq!(remote.state_of(&session_secret), LoginState::Active(li()));
         remote.apply_replicated(&local.end(&session_secret).unwrap());
         remote.apply_replicated(&login);
-        assert_eq!(remote.state_of(&session_secret), LoginState::Ended, "what has ended does not come back");
+        assert_eq!(remote.state_of(&session_secret), LoginState::Ended, "an ended login must not be revived");
     }
 }

@@ -69,7 +69,7 @@ mod tests {
     #[test]
     fn names_replace_placeholders_and_are_escaped() {
         let page = html! { p { "1" (name_of(1)) ", 2" (name_of(2)) " <!--customer 3-->" } }.into_string();
-        assert_eq!(placeholder_customers(&page), [1, 2].into(), "what somebody typed is no mark");
+        assert_eq!(placeholder_customers(&page), [1, 2].into(), "user input must not be treated as a placeholder");
         let names = HashMap::from([(1, "<b>Anna".to_owned())]);
         assert_eq!(
             replace_placeholders(&page, &names),

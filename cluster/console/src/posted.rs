@@ -83,7 +83,7 @@ impl PostedForm {
     /// Returns an error if the field is not a number.
     pub(crate) fn number<N: std::str::FromStr>(&self, name: &str) -> Result<N, Error> {
         let text = self.text(name);
-        text.parse().map_err(|_| Error::bad_request(format!("{name}: '{text}' is no whole number")))
+        text.parse().map_err(|_| Error::bad_request(format!("{name}: '{text}' is not a whole number")))
     }
 
     /// Parses all fields with this name as numbers, as sent by checkboxes.
@@ -93,7 +93,7 @@ impl PostedForm {
     pub(crate) fn numbers<N: std::str::FromStr>(&self, name: &str) -> Result<Vec<N>, Error> {
         let texts = self.fields.iter().filter(|(key, _)| key == name).map(|(_, value)| value.trim());
         let number = |text: &str| {
-            text.parse().map_err(|_| Error::bad_request(format!("{name}: '{text}' is no whole number")))
+            text.parse().map_err(|_| Error::bad_request(format!("{name}: '{text}' is not a whole number")))
         };
         texts.map(number).collect()
     }

@@ -21,7 +21,7 @@ pub(crate) fn erase_query<T: Send + 'static>(
 
 /// Downcasts the result of a [`erase_query`] to its original type.
 pub(crate) fn result<T: 'static>(result: Box<dyn Any + Send>) -> T {
-    *result.downcast().expect("an answer is of its question's kind")
+    *result.downcast().expect("a result has its query's type")
 }
 
 /// Runs a query on a blocking thread.

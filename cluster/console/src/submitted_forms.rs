@@ -86,7 +86,7 @@ mod tests {
         assert_eq!(forms.state("anna", form), FormState::New);
         forms.record("anna", form);
         assert_eq!([forms.state("anna", form), forms.state("bo", form)], [FormState::Done, FormState::New]);
-        assert_eq!(forms.state("anna", before), FormState::Unknown, "from before the node was started");
-        assert_eq!(forms.state("anna", 77), FormState::New, "a program's own id");
+        assert_eq!(forms.state("anna", before), FormState::Unknown, "issued before the node started");
+        assert_eq!(forms.state("anna", 77), FormState::New, "an id chosen by a client program");
     }
 }

@@ -1,8 +1,8 @@
 //! Tests the console pages against an in-process ledger with browser-style requests. All tests are built as
 //! one binary.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
-#![allow(unreachable_pub, reason = "the bank is an example's, too")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+#![allow(unreachable_pub, reason = "the bank module is shared with an example")]
 
 #[path = "../examples/small_bank/bank.rs"]
 mod bank;

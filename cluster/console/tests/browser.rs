@@ -133,7 +133,7 @@ impl Page {
         let mut forms = self.text.split("<form").skip(1);
         let form =
             forms.find(|form| form.split('>').next().unwrap().contains(&format!("action=\"{action}\"")));
-        form.unwrap_or_else(|| panic!("no form to {action}: {}", self.text)).split("</form>").next().unwrap()
+        form.unwrap_or_else(|| panic!("no form with action {action}: {}", self.text)).split("</form>").next().unwrap()
     }
 
     /// Returns the visible text of the page.

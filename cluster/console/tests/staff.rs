@@ -151,7 +151,7 @@ async fn loan_is_disbursed_repaid_and_written_off() {
             "disbursed",
         ],
     );
-    assert_eq!(officer.submit(&customer, action, &inputs).await.location.unwrap(), loan_url, "sent twice, it is one loan");
+    assert_eq!(officer.submit(&customer, action, &inputs).await.location.unwrap(), loan_url, "submitting the form twice creates one loan");
     assert_eq!(balance(&ledger, 1001), 1_300_000);
     assert_shows(
         &officer.open("/console/portfolio").await,
@@ -207,7 +207,7 @@ async fn invalid_loan_terms_are_reported() {
         let rejected = officer.submit(&customer, "/console/customers/1001/loans", &inputs).await;
         assert_eq!(rejected.status, 422, "{field} {value}");
         assert_shows(&rejected, &[reason]);
-        assert!(rejected.text.contains(&format!("value=\"{value}\"")), "{field} {value} is kept");
+        assert!(rejected.text.contains(&format!("value=\"{value}\"")), "{field} {value} is preserved in the form");
     }
 }
 
@@ -252,17 +252,17 @@ async fn payment_file_is_previewed_approved_and_reported() {
             "account 9 does not exist",
         ],
     );
-    assert_eq!(balance(&ledger, 1001), 100_000, "nothing is done yet");
+    assert_eq!(balance(&ledger, 1001), 100_000, "nothing is posted yet");
 
     let uploads = || std::fs::read_dir(dir.path().join("uploads")).unwrap().count();
     assert_eq!(uploads(), 1);
     let file = submit_and_follow(&mut teller, &preview, "/console/files/submit", &[("by", "anna")]).await;
     assert_shows(&file, &["Submitted SALARIES-1.", "awaits release"]);
-    assert_eq!(uploads(), 0, "what was submitted lies among the payment files");
+    assert_eq!(uploads(), 0, "a submitted upload is moved to the payment files");
     let resubmitted = submit_and_follow(&mut teller, &preview, "/console/files/submit", &[("by", "anna")]).await;
     assert_shows(&resubmitted, &["Submitted SALARIES-1.", "awaits release"]);
     let rejected = teller.upload(&page, "/console/files/check", ("odd.ndjson", "[]")).await;
-    assert_eq!((rejected.status, uploads()), (422, 0), "what was refused is not kept");
+    assert_eq!((rejected.status, uploads()), (422, 0), "a rejected upload is not stored");
     let action = file.text.split("action=\"").find(|form| form.contains("/release\"")).unwrap();
     let action = action.split('"').next().unwrap().to_owned();
     let rejected = teller.submit(&file, &action, &[("by", "anna")]).await;
@@ -348,7 +348,7 @@ async fn term_deposit_of_the_full_balance_requires_confirmation() {
     let confirmation = teller.submit(&account, action_url, &product).await;
     assert_eq!(confirmation.status, 200);
     assert_shows(&confirmation, &["The whole balance, 1,000.00 CNY, is put away for 36 months.", "Yes, do it"]);
-    assert!(!teller.open("/console/accounts/1001").await.visible_text().contains("Matures"), "nothing was done");
+    assert!(!teller.open("/console/accounts/1001").await.visible_text().contains("Matures"), "nothing changes before confirmation");
 
     let customer = teller.open("/console/customers/1001").await;
     let invalid = [("customer", "1001"), ("currency", "USD"), ("product_id", "206")];
@@ -400,7 +400,7 @@ async fn customer_names_are_displayed_until_erased() {
     let details = [("name", "王伟"), ("other_name", "Wang <Wei>"), ("phone", "138 0013 8000")];
     let page = submit_and_follow(&mut teller, &customer, action, &details).await;
     assert_shows(&page, &["王伟 · Customer 1001", "Saved the details of customer 1001.", "Telephone 138 0013 8000"]);
-    assert!(!page.text.contains("<Wei>"), "it stays text");
+    assert!(!page.text.contains("<Wei>"), "the name is HTML-escaped");
 
     let account = teller.open("/console/accounts/1001").await;
     assert_shows(&account, &["Customer 1001 王伟"]);

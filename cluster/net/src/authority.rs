@@ -52,7 +52,7 @@ fn set_validity(params: &mut CertificateParams, days: i64) {
 fn new_serial() -> Result<SerialNumber, NetError> {
     let mut serial = [0; 16];
     let random = rustls::crypto::ring::default_provider().secure_random;
-    random.fill(&mut serial).map_err(|_| security_error("drawing a serial number", "there is no randomness"))?;
+    random.fill(&mut serial).map_err(|_| security_error("generating a serial number", "the random number generator failed"))?;
     // Make the number nonzero, positive and of fixed length.
     serial[0] = serial[0] & 0x3f | 0x40;
     Ok(SerialNumber::from_slice(&serial))
@@ -73,7 +73,7 @@ fn set_leaf_params(params: &mut CertificateParams, name: &str, days: i64) -> Res
 impl CertificateAuthority {
     /// Generates a new CA with a fresh key.
     pub fn create() -> Result<Self, NetError> {
-        let key = KeyPair::generate().map_err(|error| security_error("drawing a key", error))?;
+        let key = KeyPair::generate().map_err(|error| security_error("generating a key", error))?;
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, CA_COMMON_NAME);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -114,9 +114,9 @@ impl CertificateAuthority {
 
     /// A negative `days` yields a certificate that expired that many days ago.
     pub(crate) fn issue_until(&self, names: &[String], days: i64) -> Result<(String, String), NetError> {
-        let key = KeyPair::generate().map_err(|error| security_error("drawing a key", error))?;
+        let key = KeyPair::generate().map_err(|error| security_error("generating a key", error))?;
         let mut params = CertificateParams::new(names.to_vec())
-            .map_err(|error| security_error("names in the certificate", error))?;
+            .map_err(|error| security_error("subject alternative names", error))?;
         set_leaf_params(&mut params, names.first().map_or("fen", String::as_str), days)?;
         params.extended_key_usages.insert(0, ExtendedKeyUsagePurpose::ServerAuth);
         let certificate = params.signed_by(&key, &self.issuer).map_err(|error| security_error("signing", error))?;
@@ -131,8 +131,8 @@ impl CertificateAuthority {
     /// Returns an error if `request` is not a CSR or the URI is not valid in a certificate.
     pub fn sign_request(&self, request: &str, (name, uri): (&str, &str), days: u16) -> Result<String, NetError> {
         let mut csr = CertificateSigningRequestParams::from_pem(request)
-            .map_err(|error| security_error("the signing request", error))?;
-        let uri = uri.try_into().map_err(|error| security_error("names in the certificate", error))?;
+            .map_err(|error| security_error("certificate signing request", error))?;
+        let uri = uri.try_into().map_err(|error| security_error("subject alternative names", error))?;
         csr.params = CertificateParams::default();
         csr.params.subject_alt_names = vec![SanType::URI(uri)];
         set_leaf_params(&mut csr.params, name, i64::from(days))?;
@@ -157,7 +157,7 @@ impl CertificateAuthority {
         let (_, ca_certificate) = parse_x509_certificate(ca_certificate.as_ref())
             .map_err(|error| security_error("authority's certificate", error))?;
         if revoked.verify_signature(Some(ca_certificate.public_key())).is_err() {
-            return Err(NetError::Rejected("this authority has not issued that certificate".to_owned()));
+            return Err(NetError::Rejected("the certificate was not issued by this CA".to_owned()));
         }
         let now = OffsetDateTime::now_utc();
         let mut entries = BTreeMap::from([(revoked.raw_serial().to_vec(), now)]);
@@ -165,9 +165,9 @@ impl CertificateAuthority {
         // directory holding the old one was lost.
         let mut number = BigUint::from(u64::try_from(now.unix_timestamp()).unwrap_or_default());
         for der in CertificateRevocationListDer::pem_slice_iter(crls.as_bytes()) {
-            let der = der.map_err(|error| security_error("the list of revoked certificates", error))?;
+            let der = der.map_err(|error| security_error("certificate revocation list", error))?;
             let (_, previous_crl) = parse_x509_crl(der.as_ref())
-                .map_err(|error| security_error("the list of revoked certificates", error))?;
+                .map_err(|error| security_error("certificate revocation list", error))?;
             if previous_crl.verify_signature(ca_certificate.public_key()).is_err() {
                 continue;
             }
@@ -212,6 +212,6 @@ impl CertificateAuthority {
             key_identifier_method: key_identifier.unwrap_or(KeyIdMethod::Sha256),
         };
         let signed = params.signed_by(&self.issuer).and_then(|crl| crl.pem());
-        signed.map_err(|error| security_error("signing the list of revoked certificates", error))
+        signed.map_err(|error| security_error("signing the certificate revocation list", error))
     }
 }

@@ -323,7 +323,7 @@ impl ParsedCredentials {
             (Ok(_), Err(rustls::Error::InvalidCertificate(CertificateError::Revoked)) | Ok(_))
             | (Err(_), _) => Ok(()),
             (Ok(_), Err(error)) => {
-                Err(security_error("revoked certificates: the cluster's authority has to sign the list", error))
+                Err(security_error("revoked certificates: the CRL must be signed by the cluster's CA", error))
             }
         }
     }

@@ -15,16 +15,16 @@ pub enum NetError {
         reason: String,
     },
     /// The peer did not respond in time.
-    #[error("no answer within {milliseconds} ms")]
+    #[error("no response within {milliseconds} ms")]
     Timeout {
         /// The timeout that expired.
         milliseconds: u64,
     },
     /// The bytes are not a valid frame of this protocol.
-    #[error("garbled frame: {0}")]
+    #[error("malformed frame: {0}")]
     Malformed(&'static str),
     /// The frame exceeds the stream's size limit.
-    #[error("a frame of {bytes} bytes, where {limit} is the limit")]
+    #[error("frame of {bytes} bytes exceeds the limit of {limit}")]
     TooLarge {
         /// The declared body length.
         bytes: usize,

@@ -50,7 +50,7 @@ impl StreamKind {
     }
 
     pub(crate) fn from_wire(byte: u8) -> Result<Self, NetError> {
-        Self::ALL.into_iter().find(|lane| *lane as u8 == byte).ok_or(NetError::Malformed("unknown lane"))
+        Self::ALL.into_iter().find(|lane| *lane as u8 == byte).ok_or(NetError::Malformed("unknown stream kind"))
     }
 }
 
@@ -221,10 +221,10 @@ async fn read_rest<R: AsyncRead + Unpin>(
         return Err(NetError::Malformed("not Fen's protocol"));
     }
     if crc32c::crc32c(&header[..24]) != u32_at(24) {
-        return Err(NetError::Malformed("the header's checksum is wrong"));
+        return Err(NetError::Malformed("header checksum mismatch"));
     }
     if StreamKind::from_wire(header[6])? != lane {
-        return Err(NetError::Malformed("the frame belongs on another lane"));
+        return Err(NetError::Malformed("the frame belongs to another stream kind"));
     }
     let limit = lane.body_bytes_max();
     let bytes = usize::try_from(u32_at(12)).unwrap_or(usize::MAX);
@@ -236,11 +236,11 @@ async fn read_rest<R: AsyncRead + Unpin>(
     while body.len() < bytes {
         body.reserve((bytes - body.len()).min(body.len().max(RESERVE_BYTES_MAX)));
         if rest.read_buf(&mut body).await? == 0 {
-            return Err(NetError::Malformed("the stream ends within a frame"));
+            return Err(NetError::Malformed("the stream ended in the middle of a frame"));
         }
     }
     if crc32c::crc32c(&body) != u32_at(28) {
-        return Err(NetError::Malformed("the body's checksum is wrong"));
+        return Err(NetError::Malformed("body checksum mismatch"));
     }
     let mut id = [0; 8];
     id.copy_from_slice(&header[16..24]);
@@ -260,7 +260,7 @@ async fn read_rest<R: AsyncRead + Unpin>(
 pub fn frames(bytes: &[u8], lane: StreamKind) -> (Vec<Frame>, Result<(), NetError>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
     let (mut stream, mut frames) = (bytes, Vec::new());
-    runtime.expect("a runtime of one thread").block_on(async {
+    runtime.expect("failed to build a single-threaded runtime").block_on(async {
         loop {
             match read(&mut stream, lane).await {
                 Ok(Some(frame)) => frames.push(frame),
@@ -304,7 +304,7 @@ mod tests {
     proptest! {
         #[test]
         fn random_bytes_are_rejected(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
-            prop_assert!(frames(&bytes, StreamKind::Append).0.is_empty(), "chance makes no checksum");
+            prop_assert!(frames(&bytes, StreamKind::Append).0.is_empty(), "random bytes never have a valid checksum");
         }
 
         #[test]

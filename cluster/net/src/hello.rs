@@ -38,14 +38,14 @@ impl Hello {
         bytes.extend_from_slice(&self.to.0.to_le_bytes());
         bytes.extend_from_slice(&self.release.protocol_min.to_le_bytes());
         bytes.extend_from_slice(&self.release.behaviour.to_le_bytes());
-        assert_eq!(bytes.len(), HELLO_BYTES, "a hello has one size");
+        assert_eq!(bytes.len(), HELLO_BYTES, "a hello has a fixed size");
         bytes.extend_from_slice(introduction);
         bytes
     }
 
     fn decode(bytes: &[u8]) -> Result<Self, NetError> {
         let bytes =
-            bytes.first_chunk::<HELLO_BYTES>().ok_or(NetError::Malformed("a hello that is too short"))?;
+            bytes.first_chunk::<HELLO_BYTES>().ok_or(NetError::Malformed("the hello message is too short"))?;
         let u16_at = |offset: usize| u16::from_le_bytes([bytes[offset], bytes[offset + 1]]);
         let release = Release { protocol: u16_at(0), protocol_min: u16_at(36), behaviour: u16_at(38) };
         let (mut cluster, mut from, mut to) = ([0; 16], [0; 8], [0; 8]);
@@ -75,7 +75,7 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     writer.write(&frame).await?;
     writer.flush().await?;
     let response =
-        frame::read(stream, StreamKind::Control).await?.ok_or(NetError::Malformed("no answer to the hello"))?;
+        frame::read(stream, StreamKind::Control).await?.ok_or(NetError::Malformed("no response to the hello message"))?;
     let body = response.body.into_bytes();
     if response.kind == Kind::REJECTED {
         let reason = String::from_utf8_lossy(&body);
@@ -86,7 +86,7 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let reply = Hello::decode(&body)?;
     let protocol = peer_versions.negotiate(reply.release)?;
     if reply.from != hello.to || reply.cluster != hello.cluster {
-        return Err(NetError::Rejected(format!("{} of {} answered", reply.from, reply.cluster)));
+        return Err(NetError::Rejected(format!("the address belongs to {} of {}", reply.from, reply.cluster)));
     }
     let incarnation = Incarnation::decode(&body[HELLO_BYTES..]);
     // The node that responds at its own address is authoritative for its start id, so skip that check.
@@ -106,7 +106,7 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     certificate: Option<&[u8]>,
     peer_versions: &PeerVersions,
 ) -> Result<Hello, NetError> {
-    let frame = frame::read(stream, StreamKind::Control).await?.ok_or(NetError::Malformed("no hello"))?;
+    let frame = frame::read(stream, StreamKind::Control).await?.ok_or(NetError::Malformed("connection closed before the hello message"))?;
     let result = if frame.kind == Kind::HELLO {
         let bytes = frame.body.into_bytes();
         Hello::decode(&bytes).and_then(|hello| {
@@ -140,10 +140,10 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
 
 fn check(hello: Hello, local: (ClusterId, NodeId), certificate: Option<&[u8]>) -> Result<Hello, NetError> {
     if hello.cluster != local.0 {
-        return Err(NetError::Rejected(format!("{} called; this node belongs to {}", hello.cluster, local.0)));
+        return Err(NetError::Rejected(format!("the caller belongs to {}; this node belongs to {}", hello.cluster, local.0)));
     }
     if hello.to != local.1 {
-        return Err(NetError::Rejected(format!("{} was called; this is {}", hello.to, local.1)));
+        return Err(NetError::Rejected(format!("the caller expected {}; this is {}", hello.to, local.1)));
     }
     if let Some(certificate) = certificate {
         Security::check_name(certificate, &node_name(hello.from))?;

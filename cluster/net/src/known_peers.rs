@@ -50,8 +50,9 @@ impl Incarnation {
 /// Returns the rejection message for a node that has lost its disk.
 pub fn data_dir_mismatch_message(node: NodeId) -> String {
     format!(
-        "{node} comes with another data folder than it had: with that it lost the votes that it gave. Start it on its own folder, or put \
-         a new node in its place: fen cluster replace-node --lost {}",
+        "{node} is using another data folder than before, so its recorded votes are lost. Start it \
+         with its original data directory, or replace it with a new node: fen cluster replace-node \
+         --lost {}",
         node.0
     )
 }
@@ -174,8 +175,8 @@ impl KnownPeers {
     fn check(&self, node: NodeId, incarnation: Incarnation) -> Result<(), NetError> {
         if self.removed.contains(&node.0) {
             return Err(NetError::Rejected(format!(
-                "{node} was replaced or removed, and its id is never used again: give it a new id and an empty folder, then fen \
-                 cluster add-node"
+                "{node} was replaced or removed, and node ids are never reused: give it a new id and \
+                 an empty data directory, then run fen cluster add-node"
             )));
         }
         let data_dir_id = self.data_dir_ids.get(&node.0).copied().filter(|data_dir_id| *data_dir_id != 0 && incarnation.data_dir_id != 0);
@@ -185,7 +186,8 @@ impl KnownPeers {
         let observed = self.observed.get(&node.0).filter(|(start_id, at)| *start_id != 0 && at.elapsed() < OBSERVATION_TTL);
         if incarnation.start_id != 0 && observed.is_some_and(|(start_id, _)| *start_id != incarnation.start_id) {
             return Err(NetError::Rejected(format!(
-                "another {node} answers at its address: this one runs on a copy of its folder. Stop it"
+                "another {node} is running at its address: this instance runs on a copy of its data \
+                 directory. Stop it"
             )));
         }
         Ok(())
@@ -205,18 +207,18 @@ mod tests {
             known.check(NodeId(node), Incarnation { data_dir_id, start_id }).err().map(|error| error.to_string())
         };
         assert_eq!(rejected(&known, 2, 22, 5), None);
-        assert_eq!(rejected(&known, 2, 0, 0), None, "an earlier release says nothing");
+        assert_eq!(rejected(&known, 2, 0, 0), None, "an earlier release sends no ids");
         assert!(rejected(&known, 2, 23, 5).unwrap().contains("another data folder"));
         assert!(rejected(&known, 3, 33, 5).unwrap().contains("was replaced or removed"));
-        assert_eq!(rejected(&known, 4, 44, 5), None, "one that is about to join");
+        assert_eq!(rejected(&known, 4, 44, 5), None, "a node that is about to join is admitted");
         known.observe(NodeId(2), Incarnation { data_dir_id: 22, start_id: 5 });
         assert!(rejected(&known, 2, 22, 6).unwrap().contains("on a copy"));
         assert_eq!(rejected(&known, 2, 22, 5), None);
         tokio::time::advance(OBSERVATION_TTL).await;
-        assert_eq!(rejected(&known, 2, 22, 6), None, "it was started again");
+        assert_eq!(rejected(&known, 2, 22, 6), None, "the node was restarted");
         known.observe(NodeId(2), Incarnation { data_dir_id: 22, start_id: 6 });
         known.forget_start_id(NodeId(2));
-        assert_eq!(rejected(&known, 2, 22, 7), None, "and once more, at once");
+        assert_eq!(rejected(&known, 2, 22, 7), None, "the node was restarted again immediately");
     }
 
     #[test]

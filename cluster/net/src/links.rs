@@ -276,7 +276,7 @@ impl Dialler {
         let is_repeated = self.peer_versions.last_error(self.hello.to).as_deref() == Some(reason.as_str());
         self.peer_versions.record_connect_result(self.hello.to, Some(error));
         if matches!(error, NetError::Rejected(_)) && !is_repeated {
-            tracing::warn!(peer = %self.address, %reason, "a peer refuses this node");
+            tracing::warn!(peer = %self.address, %reason, "peer rejected this node");
         } else {
             tracing::debug!(peer = %self.address, lane = ?self.hello.lane, %reason, "cannot connect");
         }
@@ -323,11 +323,11 @@ impl Dialler {
                 }
                 next = frames.recv().await;
             }
-            "nobody sends any more".to_owned()
+            "all senders were dropped".to_owned()
         };
         let write = async {
             match write_all(write_half, self.hello.lane, &mut queued).await {
-                Ok(()) => "nothing more to write".to_owned(),
+                Ok(()) => "the write queue was closed".to_owned(),
                 Err(error) => error.to_string(),
             }
         };
@@ -339,7 +339,7 @@ impl Dialler {
                             return reason.to_owned();
                         }
                     }
-                    Ok(None) => return "the peer closed it".to_owned(),
+                    Ok(None) => return "closed by the peer".to_owned(),
                     Err(error) => return error.to_string(),
                 }
             }
@@ -355,7 +355,7 @@ impl Dialler {
         match sender.try_send(frame) {
             // A closed channel means that the caller timed out.
             Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => Ok(()),
-            Err(mpsc::error::TrySendError::Full(_)) => Err("the peer sends more than was asked for"),
+            Err(mpsc::error::TrySendError::Full(_)) => Err("the peer sent more responses than requested"),
         }
     }
 }

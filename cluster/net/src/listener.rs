@@ -96,7 +96,7 @@ impl Listener {
         security: Security,
     ) -> Result<Self, NetError> {
         if matches!(security, Security::Plain) && !address.ip().is_loopback() {
-            return Err(NetError::Security(format!("plaintext on {address}: it is for loopback only")));
+            return Err(NetError::Security(format!("cannot listen on {address} without TLS: plaintext is allowed on loopback only")));
         }
         let acceptor = wire.listen(address).await?;
         Ok(Self { acceptor, local: (cluster, local), security, versions: PeerVersions::default() })
@@ -153,7 +153,7 @@ impl Listener {
                     count_rejected(error.class());
                     // Rate-limit the log: a rejected peer retries several times a second.
                     if let Some(occurrences) = log_limiter.count(format!("{}: {error}", peer.ip())) {
-                        tracing::warn!(%peer, fault = %error, times = occurrences, "a peer's connection was refused or broken off");
+                        tracing::warn!(%peer, fault = %error, times = occurrences, "peer connection rejected or aborted");
                     }
                 }
                 drop(permit);

@@ -226,14 +226,15 @@ impl PeerVersions {
         let protocol = self.release.protocol.min(peer.protocol);
         if protocol < self.release.protocol_min.max(peer.protocol_min) {
             return Err(NetError::Rejected(format!(
-                "protocol versions {} to {}; this node speaks {} to {}",
+                "incompatible protocol versions {} to {}; this node supports {} to {}",
                 peer.protocol_min, peer.protocol, self.release.protocol_min, self.release.protocol
             )));
         }
         let active_behaviour = self.active_behaviour.load(Ordering::Relaxed);
         if peer.behaviour < active_behaviour {
             return Err(NetError::Rejected(format!(
-                "the cluster behaves as version {active_behaviour}, the caller knows {} at most: install the newer release there",
+                "the cluster runs behaviour version {active_behaviour}, but the caller supports at \
+                 most {}: install the newer release on the caller",
                 peer.behaviour
             )));
         }

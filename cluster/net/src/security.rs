@@ -46,7 +46,7 @@ impl RemoteIdentity {
     /// Resolves once the certificate is revoked. The connection must then be closed.
     pub async fn revoked(&self) -> NetError {
         self.credentials.until_revoked(&self.chain).await;
-        NetError::Security("the certificate at the other end has been revoked".to_owned())
+        NetError::Security("the remote certificate has been revoked".to_owned())
     }
 }
 
@@ -117,44 +117,45 @@ pub(crate) fn handshake_error(other: &str, error: io::Error) -> NetError {
 
 #[allow(
     clippy::wildcard_enum_match_arm,
-    reason = "the library adds reasons; its own words serve for the rest"
+    reason = "rustls adds variants; its own messages cover the rest"
 )]
 fn certificate_reason(other: &str, error: &rustls::Error) -> Option<String> {
     use rustls::{AlertDescription as Alert, CertificateError as Wrong, Error};
     Some(match error {
-        Error::NoCertificatesPresented => format!("{other} shows no certificate"),
-        Error::InvalidMessage(_) => format!("{other} does not speak TLS"),
+        Error::NoCertificatesPresented => format!("{other} presented no certificate"),
+        Error::InvalidMessage(_) => format!("{other} is not using TLS"),
         Error::InvalidCertificate(certificate_error) => match certificate_error {
             Wrong::Expired | Wrong::ExpiredContext { .. } => {
                 format!("the certificate of {other} has expired: issue a new one")
             }
             Wrong::NotValidYet | Wrong::NotValidYetContext { .. } => {
-                format!("the certificate of {other} is not valid yet: compare the clocks")
+                format!("the certificate of {other} is not valid yet: check for clock skew")
             }
             Wrong::UnknownIssuer | Wrong::BadSignature => {
-                format!("the certificate of {other} is of another authority than this cluster's")
+                format!("the certificate of {other} was not issued by this cluster's CA")
             }
             Wrong::NotValidForName | Wrong::NotValidForNameContext { .. } => {
-                format!("the certificate of {other} bears another name")
+                format!("the certificate of {other} was issued for a different name")
             }
             Wrong::Revoked => format!("the certificate of {other} has been revoked"),
             Wrong::InvalidPurpose | Wrong::InvalidPurposeContext { .. } => {
                 format!(
-                    "the certificate of {other} is not for this: its extended key usages have to name server and client"
+                    "the certificate of {other} is not valid for this purpose: its extended key \
+                     usage must include both server and client authentication"
                 )
             }
             _other_reason => return None,
         },
         Error::AlertReceived(alert) => match alert {
             Alert::CertificateExpired => {
-                format!("{other} says that this certificate has expired: issue a new one")
+                format!("{other} reports that this certificate has expired: issue a new one")
             }
             Alert::UnknownCA | Alert::DecryptError => {
-                format!("{other} says that this certificate is of another authority than its own")
+                format!("{other} reports that this certificate was not issued by its CA")
             }
-            Alert::BadCertificate => format!("{other} says that this certificate bears another name"),
-            Alert::CertificateRevoked => format!("{other} says that this certificate has been revoked"),
-            Alert::CertificateRequired => format!("{other} wants a certificate, and none was shown"),
+            Alert::BadCertificate => format!("{other} reports that this certificate was issued for a different name"),
+            Alert::CertificateRevoked => format!("{other} reports that this certificate has been revoked"),
+            Alert::CertificateRequired => format!("{other} requires a certificate, but none was presented"),
             _other_alert => return None,
         },
         _other_error => return None,
@@ -175,7 +176,7 @@ impl Security {
             ServerName::try_from(name.to_owned()).map_err(|error| security_error("peer's name", error))?;
         parsed
             .verify_is_valid_for_subject_name(&expected)
-            .map_err(|_| NetError::Rejected(format!("the certificate does not bear the name {name}")))
+            .map_err(|_| NetError::Rejected(format!("the certificate is not valid for the name {name}")))
     }
 }
 
@@ -292,9 +293,9 @@ mod tests {
         let (first, second) = (issue(1, 5), issue(1, 90));
         let credentials = Credentials::new(first.clone()).unwrap();
         let expiry = credentials.expires_at().unwrap();
-        assert!(!credentials.renew(first.clone()).unwrap(), "nothing is new");
+        assert!(!credentials.renew(first.clone()).unwrap(), "the credentials are unchanged");
         let mismatched = Pem { certificate: second.certificate.clone(), ..first.clone() };
-        assert!(credentials.renew(mismatched).is_err(), "the key is still the old one");
+        assert!(credentials.renew(mismatched).is_err(), "the old key does not match the new certificate");
         assert_eq!(credentials.expires_at(), Some(expiry));
         assert!(credentials.renew(second.clone()).unwrap());
         // Both were issued at almost the same time.
@@ -315,13 +316,13 @@ mod tests {
         credentials.renew(Pem { revoked: list.clone(), ..second.clone() }).unwrap();
         assert!(closed.await.unwrap().contains("revoked"));
         let wait_result = tokio::time::timeout(std::time::Duration::from_millis(50), unaffected.revoked()).await;
-        assert!(wait_result.is_err(), "nobody has revoked the other one");
+        assert!(wait_result.is_err(), "the other certificate is not revoked");
         let both = ca.revoke(&list, &other).unwrap();
         for lists in [format!("{both}\n{list}"), format!("{list}\n{both}")] {
             assert_eq!(
                 crate::newest_crls(&lists).unwrap().trim(),
                 both.trim(),
-                "an older list takes nothing back"
+                "an older list does not undo a revocation"
             );
         }
         assert_eq!(crate::newest_crls("no list").unwrap(), "");

@@ -83,8 +83,9 @@ fn stale_disk_prefix(node: NodeId) -> String {
 
 fn rejection_message(node: NodeId, cause: &str) -> String {
     format!(
-        "{}: {cause}. It has forgotten entries or votes, and takes part in nothing, so that no payment is lost. Give it back its newest \
-         disk, or put a new node in its place: fen cluster replace-node --lost {}",
+        "{}: {cause}. It has lost log entries or votes and does not participate in the cluster, so \
+         that no payment is lost. Restore its latest disk, or replace the node: fen cluster \
+         replace-node --lost {}",
         stale_disk_prefix(node),
         node.0
     )
@@ -183,12 +184,12 @@ impl LocalDisk {
             }
         }
         if trailer.is_stale {
-            return Err(StaleDisk::Peer(rejection_message(peer, "it has been told so by a peer")));
+            return Err(StaleDisk::Peer(rejection_message(peer, "a peer has reported this to it")));
         }
         let observed = history.observed(peer).start;
         let is_older = start.number < observed.number || start.number == observed.number && start.nonce != observed.nonce;
         if start.number != 0 && start.data_dir_id == observed.data_dir_id && is_older {
-            let cause = format!("{local} has seen a later start of it, number {}", observed.number);
+            let cause = format!("{local} has seen a later start of that node, number {}", observed.number);
             return Err(StaleDisk::Peer(rejection_message(peer, &cause)));
         }
         Ok(start)
@@ -312,12 +313,12 @@ mod tests {
     fn peer_with_earlier_start_is_rejected_and_named() {
         let local_disk = disk(start(4, 40), start(7, 70));
         let presented = |number, token| check_peer(&local_disk, &disk(start(number, token), NodeStart::default()), token);
-        assert!(presented(7, 70).is_ok(), "the start that was seen");
-        assert!(presented(8, 80).is_ok(), "the next one");
-        assert!(presented(0, 90).is_ok(), "an earlier release counts none");
+        assert!(presented(7, 70).is_ok(), "the observed start is accepted");
+        assert!(presented(8, 80).is_ok(), "the next start is accepted");
+        assert!(presented(0, 90).is_ok(), "an earlier release does not count starts");
         for (number, token) in [(6, 60), (7, 71)] {
             let Err(StaleDisk::Peer(reason)) = presented(number, token) else {
-                panic!("start {number} is older")
+                panic!("start {number} should be stale")
             };
             assert!(
                 reason.starts_with("node 1 runs on an older copy of its disk: node 3 has seen"),
@@ -336,8 +337,8 @@ mod tests {
             local_disk.stale().borrow().as_ref().is_some_and(|reason| reason.contains("node 1 has seen start 5"))
         );
         let other = disk(start(2, 20), NodeStart::default());
-        assert!(matches!(check_peer(&local_disk, &other, 20), Err(StaleDisk::Local(_))), "also those who know nothing");
-        assert!(matches!(check_peer(&other, &local_disk, 40), Err(StaleDisk::Peer(_))), "and it says so");
+        assert!(matches!(check_peer(&local_disk, &other, 20), Err(StaleDisk::Local(_))), "still stale towards peers that have observed nothing");
+        assert!(matches!(check_peer(&other, &local_disk, 40), Err(StaleDisk::Peer(_))), "the node reports its stale disk to peers");
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Client and server over loopback: frame exchange, ordering, limits, malformed frames and unknown peers.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use bytes::Bytes;
 use fen_net::{
@@ -102,10 +102,10 @@ async fn wrong_cluster_node_or_name_is_rejected() {
         link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await
     };
     assert!(request(ClusterId(8), NodeId(2), NodeId(1), two.clone()).await.is_err());
-    assert!(request(CLUSTER, NodeId(3), NodeId(1), two.clone()).await.is_err(), "the certificate says node 2");
+    assert!(request(CLUSTER, NodeId(3), NodeId(1), two.clone()).await.is_err(), "the certificate is for node 2");
     assert!(request(CLUSTER, NodeId(2), NodeId(4), two.clone()).await.is_err());
     let (_other, _one, untrusted) = identities();
-    assert!(request(CLUSTER, NodeId(2), NodeId(1), untrusted).await.is_err(), "signed by another authority");
+    assert!(request(CLUSTER, NodeId(2), NodeId(1), untrusted).await.is_err(), "signed by a different CA");
     assert!(request(CLUSTER, NodeId(2), NodeId(1), Security::Plain).await.is_err());
     assert_eq!(request(CLUSTER, NodeId(2), NodeId(1), two).await.unwrap(), Bytes::from_static(b"cba"));
     assert!(server.rejected_connections() >= 3);

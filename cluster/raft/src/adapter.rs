@@ -75,7 +75,7 @@ impl SnapshotMark {
         let position = LogPosition { term: 0, index: 1 };
         let nodes: BTreeMap<u64, Peer> = voters.iter().map(|(node, peer)| (node.0, peer.clone())).collect();
         let ids: BTreeSet<u64> = nodes.keys().copied().collect();
-        let membership = Membership::new(vec![ids], nodes).expect("every voter has its address");
+        let membership = Membership::new(vec![ids], nodes).expect("every voter has an address");
         let stored = StoredMembership::new(Some(position.log_id()), membership);
         Self { position: Some(position), membership: BytesWriter::default().stored_membership(&stored).finish().into() }
     }
@@ -160,7 +160,7 @@ impl RaftSnapshotBuilder<Types> for Builder {
 
     async fn build_snapshot(&mut self) -> Result<Snapshot, io::Error> {
         let state_snapshot =
-            self.state_snapshot.take().ok_or_else(|| io::Error::other("a snapshot is built once"))??;
-        snapshot(state_snapshot.await.map_err(|_| io::Error::other("the machine's worker has stopped"))??)
+            self.state_snapshot.take().ok_or_else(|| io::Error::other("the snapshot builder was already used"))??;
+        snapshot(state_snapshot.await.map_err(|_| io::Error::other("the state machine worker has stopped"))??)
     }
 }

@@ -9,5 +9,5 @@ pub(crate) type AnyResult = Box<dyn Any + Send>;
 pub(crate) async fn downcast_result<T: 'static, E>(
     pending: impl Future<Output = Result<AnyResult, E>>,
 ) -> Result<T, E> {
-    Ok(*pending.await?.downcast().expect("work finds what it was made for"))
+    Ok(*pending.await?.downcast().expect("the result has the type that the caller requested"))
 }

@@ -181,7 +181,7 @@ impl HeartbeatClock {
         };
         drop(entry);
         self.activity.wake();
-        tracing::debug!(group = self.group.0, "an idle group wakes");
+        tracing::debug!(group = self.group.0, "idle group became active");
         is_running
     }
 }

@@ -35,7 +35,7 @@ const ENTRIES_MAX: u32 = 4_096;
 const IDLE_GROUPS_MAX: u32 = 1 << 14;
 
 pub(crate) fn malformed(detail: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("garbled message: {detail}"))
+    io::Error::new(io::ErrorKind::InvalidData, format!("malformed message: {detail}"))
 }
 
 /// A message encoder.
@@ -107,7 +107,7 @@ pub(crate) struct BytesReader(pub(crate) Bytes);
 
 impl BytesReader {
     fn require(&self, bytes: usize) -> io::Result<()> {
-        if self.0.remaining() < bytes { Err(malformed("it ends too soon")) } else { Ok(()) }
+        if self.0.remaining() < bytes { Err(malformed("unexpected end of input")) } else { Ok(()) }
     }
     pub(crate) fn u8(&mut self) -> io::Result<u8> {
         self.require(1)?;
@@ -127,7 +127,7 @@ impl BytesReader {
     }
     fn count(&mut self, limit: u32) -> io::Result<u32> {
         let count = self.u32()?;
-        if count > limit { Err(malformed("a count above its limit")) } else { Ok(count) }
+        if count > limit { Err(malformed("count exceeds its limit")) } else { Ok(count) }
     }
     pub(crate) fn take(&mut self, bytes: u32) -> io::Result<Bytes> {
         let bytes = usize::try_from(bytes).map_err(|_| malformed("a length"))?;
@@ -141,7 +141,7 @@ impl BytesReader {
         match self.u8()? {
             0 => Ok(None),
             1 => self.log_id().map(Some),
-            _other => Err(malformed("neither absent nor present")),
+            _other => Err(malformed("invalid option tag")),
         }
     }
     pub(crate) fn vote(&mut self) -> io::Result<Vote> {
@@ -162,7 +162,7 @@ impl BytesReader {
             let node = self.u64()?;
             let length = self.count(ADDRESS_BYTES_MAX)?;
             let address =
-                String::from_utf8(self.take(length)?.to_vec()).map_err(|_| malformed("an address"))?;
+                String::from_utf8(self.take(length)?.to_vec()).map_err(|_| malformed("address is not valid UTF-8"))?;
             nodes.insert(node, Peer { address });
         }
         if configs.is_empty() && nodes.is_empty() {
@@ -175,7 +175,7 @@ impl BytesReader {
         Ok(StoredMembership::new(log_id, self.membership()?))
     }
     pub(crate) fn expect_end(&self) -> io::Result<()> {
-        if self.0.is_empty() { Ok(()) } else { Err(malformed("more than was announced")) }
+        if self.0.is_empty() { Ok(()) } else { Err(malformed("unexpected trailing bytes")) }
     }
 }
 
@@ -211,7 +211,7 @@ pub(crate) fn bits(flags: &[bool]) -> FrameBody {
 
 pub(crate) fn read_bits(message: &[u8], count: usize) -> io::Result<Vec<bool>> {
     if message.len() != count.div_ceil(8) {
-        return Err(malformed("a bit for each part is wanted"));
+        return Err(malformed("expected one bit for each snapshot part"));
     }
     Ok((0..count).map(|index| message[index / 8] >> (index % 8) & 1 == 1).collect())
 }
@@ -233,7 +233,7 @@ pub(crate) fn entry_from(log_id: LogId, kind_number: u16, timestamp: u64, body: 
         kind::BLANK => EntryPayload::Blank,
         kind::ENTRY_BATCH => EntryPayload::Normal(EntryBatch { timestamp, body }),
         kind::MEMBERSHIP => EntryPayload::Membership(BytesReader(body).membership()?),
-        _unknown => return Err(malformed("an entry of unknown kind")),
+        _unknown => return Err(malformed("unknown entry kind")),
     };
     Ok(RaftEntry { log_id, payload })
 }
@@ -267,7 +267,7 @@ pub(crate) fn read_append_request(message: Bytes) -> io::Result<AppendEntriesReq
     let mut next = prev_log_id.as_ref().map_or(Some(0), |id| id.index.checked_add(1));
     for (log_id, kind_number, timestamp, length) in headers {
         if Some(log_id.index) != next {
-            return Err(malformed("entries with a hole between them"));
+            return Err(malformed("gap between entry indexes"));
         }
         next = log_id.index.checked_add(1);
         entries.push(entry_from(log_id, kind_number, timestamp, reader.take(length)?)?);
@@ -292,7 +292,7 @@ pub(crate) fn read_append_result(message: Bytes) -> io::Result<StreamAppendResul
         0 => Ok(reader.optional_log_id()?),
         1 => Err(StreamAppendError::Conflict(reader.log_id()?)),
         2 => Err(StreamAppendError::HigherVote(reader.vote()?)),
-        _other => return Err(malformed("an unknown answer to entries")),
+        _other => return Err(malformed("unknown append response type")),
     };
     reader.expect_end()?;
     Ok(result)
@@ -485,7 +485,7 @@ mod tests {
             mutated[at.index(bytes.len())] = replacement;
             decode_as_every_message(&mutated);
             let truncated = bytes.slice(..cut.index(bytes.len()));
-            prop_assert!(read_append_request(truncated).is_err(), "a message that ends too soon is refused");
+            prop_assert!(read_append_request(truncated).is_err(), "a truncated message is rejected");
         }
     }
 }

@@ -60,7 +60,7 @@ impl<T> BackgroundWorker<T> {
     pub fn send(&mut self, job: T) -> io::Result<()> {
         match self {
             Self::Thread(jobs) => {
-                jobs.send(job).map_err(|_| io::Error::other("a helping thread has stopped"))
+                jobs.send(job).map_err(|_| io::Error::other("a background thread has stopped"))
             }
             Self::Inline(work) => {
                 work(job);
@@ -173,7 +173,7 @@ impl<T> Clone for JobSender<T> {
 
 impl<T> JobSender<T> {
     pub(crate) fn send(&self, job: T) -> Result<(), Closed> {
-        let jobs = self.jobs.as_ref().expect("a queue takes jobs until it is dropped");
+        let jobs = self.jobs.as_ref().expect("the sender exists until drop");
         jobs.send(job).map_err(|_| Closed)?;
         if let Some(notify) = &self.notify {
             notify.notify_one();

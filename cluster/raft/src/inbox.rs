@@ -139,7 +139,7 @@ impl Inbox {
         if parts.iter().try_fold(0_u64, |sum, part| sum.checked_add(part.bytes))
             > Some(STATE_SNAPSHOT_BYTES_MAX)
         {
-            return Err(malformed("a snapshot of impossible size"));
+            return Err(malformed("snapshot exceeds the maximum size"));
         }
         let store = self.store.clone();
         self.executor.run_blocking(move || IncomingSnapshot::plan(store, group, parts, local)).await.flatten()
@@ -250,12 +250,12 @@ impl IncomingSnapshot {
         while !bytes.is_empty() {
             let part_index = self.parts.partition_point(|placed| placed.start <= offset).wrapping_sub(1);
             let placed = self.parts.get(part_index).filter(|_| self.missing_parts[part_index]);
-            let placed = placed.ok_or_else(|| malformed("a piece that is not lacking"))?;
+            let placed = placed.ok_or_else(|| malformed("snapshot chunk does not belong to a missing part"))?;
             let (part_offset, length) = (offset - placed.start, placed.part.bytes);
             let mut partial = match self.partial.take() {
                 Some(partial) if partial.part_index == part_index && partial.written == part_offset => partial,
                 Some(_) | None if part_offset == 0 => self.begin_part(part_index)?,
-                Some(_) | None => return Err(malformed("a piece out of place")),
+                Some(_) | None => return Err(malformed("snapshot chunk is out of order")),
             };
             let remaining = usize::try_from(length - part_offset).unwrap_or(usize::MAX);
             let chunk = bytes.split_to(remaining.min(bytes.len()));
@@ -286,7 +286,7 @@ impl IncomingSnapshot {
     /// Returns the snapshot if it is complete. Its parts are read from wherever they are stored.
     pub fn finish(self) -> io::Result<Arc<dyn StateSnapshotContent>> {
         if self.missing_parts.contains(&true) {
-            return Err(malformed("a snapshot with a part missing"));
+            return Err(malformed("snapshot is missing a part"));
         }
         let Self { store, guard, parts, local, .. } = self;
         Ok(Arc::new(AssembledSnapshot { store, guard, parts, local, open: Mutex::default() }))

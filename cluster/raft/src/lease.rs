@@ -92,9 +92,9 @@ mod tests {
     async fn idle_heartbeat_extends_lease_and_adds_election_jitter() {
         let advance = |milliseconds| tokio::time::advance(Duration::from_millis(milliseconds));
         let contact = LeaderContact::new(Instant::now(), LEASE);
-        assert!(!contact.record_idle_leader(), "the library has to hear it first");
+        assert!(!contact.record_idle_leader(), "the Raft library must have seen the leader first");
         contact.record_leader();
-        assert!(!contact.withholds_vote(), "the library knows by itself");
+        assert!(!contact.withholds_vote(), "the Raft library tracks this lease itself");
         assert_eq!(contact.tick_delay(WAITS[0], WAITS[1]), LEASE);
         advance(100).await;
         assert!(contact.record_idle_leader() && contact.withholds_vote());
@@ -103,7 +103,7 @@ mod tests {
         assert!(jitter.iter().all(|wait| (WAITS[0]..WAITS[1]).contains(wait)), "{jitter:?}");
         assert!(jitter.iter().any(|wait| *wait != jitter[0]), "{jitter:?}");
         advance(130).await;
-        assert!(!contact.withholds_vote() && !contact.record_idle_leader(), "the lease has ended");
+        assert!(!contact.withholds_vote() && !contact.record_idle_leader(), "the lease has expired");
         assert_eq!(contact.elapsed(), Some(LEASE));
     }
 

@@ -20,7 +20,7 @@
 
 // A group instantiates the entire Raft library, which would take minutes to compile again for unit tests that
 // do not need it.
-#![cfg_attr(test, allow(dead_code, unused_imports, reason = "what a group uses"))]
+#![cfg_attr(test, allow(dead_code, unused_imports, reason = "only used by groups, which unit tests exclude"))]
 
 mod adapter;
 mod any_result;

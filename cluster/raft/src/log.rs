@@ -111,9 +111,9 @@ fn entry(reader: &WalReader, content: EntryContent) -> io::Result<RaftEntry> {
         EntryContent::OnDisk { log_position: place, position } => {
             let frame = reader.read(position).map_err(io::Error::other)?;
             let stored =
-                frame.entry().ok_or_else(|| codec::malformed("the log holds no entry at that place"))?;
+                frame.entry().ok_or_else(|| codec::malformed("the write-ahead log has no entry at the recorded position"))?;
             if (stored.index.get(), stored.term) != (place.index, place.term) {
-                return Err(codec::malformed("the log holds another entry at that place"));
+                return Err(codec::malformed("the write-ahead log has a different entry at the recorded position"));
             }
             let (kind, timestamp, body) = (stored.kind, stored.timestamp.get(), Bytes::copy_from_slice(stored.body));
             codec::entry_from(place.log_id(), kind, timestamp, body)
@@ -283,9 +283,9 @@ mod tests {
         log.save_committed(Some(at(3))).await.unwrap();
         let error = log.truncate_after(Some(at(2))).await.unwrap_err().to_string();
         assert!(error.contains("its leader lacks them from 3 on"), "{error}");
-        assert_eq!(log.tail.bounds().1.map(|last| last.index), Some(5), "nothing is gone");
+        assert_eq!(log.tail.bounds().1.map(|last| last.index), Some(5), "no entry is truncated");
         log.truncate_after(Some(at(3))).await.unwrap();
-        assert_eq!(log.tail.bounds().1.map(|last| last.index), Some(3), "what was never committed may go");
+        assert_eq!(log.tail.bounds().1.map(|last| last.index), Some(3), "uncommitted entries may be truncated");
     }
 
     #[tokio::test]

@@ -74,7 +74,7 @@ impl LogWriter {
         };
         let (wal, recovery) = Wal::open(disk, directory, options, SegmentNumber::FIRST, &mut visit)?;
         if recovery.torn.is_some() {
-            tracing::info!("the log ends in a write that was cut short, and goes on before it");
+            tracing::info!("the write-ahead log ends in a torn write; resuming from the last complete write");
         }
         let tails =
             states.into_iter().map(|(group, state)| (group, Arc::new(Tail::new(state, cache_bytes_max))));
@@ -95,7 +95,7 @@ impl LogWriter {
         };
         executor.spawn_worker("fen-log-writer", worker.run()).map_err(|source| WalError::Disk {
             file: directory.display().to_string(),
-            operation: "starting the worker that writes",
+            operation: "starting the log writer",
             source,
         })?;
         let retained_bytes_max = None;
@@ -199,7 +199,7 @@ fn recover(
                     state.set_committed(reader.optional_log_id()?.map(LogPosition::of));
                     state.peers = PeerLogs::read(&mut reader)?;
                 }
-                _unknown => return Err(codec::malformed("a standing word of unknown name")),
+                _unknown => return Err(codec::malformed("group metadata record has an unknown key")),
             }
         }
         RecoveredFrame::Control(Control::Truncate { group, from }) => {
@@ -303,7 +303,7 @@ impl LogWorker {
             Ok(()) => self.reserve.low_space_guard = None,
             Err(error @ WalError::Full { .. }) => {
                 if self.reserve.low_space_guard.is_none() {
-                    tracing::error!(fault = %error, "the log has its last file, and no writes are taken in");
+                    tracing::error!(fault = %error, "no disk space for a spare write-ahead log segment; rejecting new writes");
                     self.reserve.low_space_guard = Some(self.disk_space.wait());
                 }
             }
@@ -408,7 +408,7 @@ impl LogWorker {
             match stage(&mut self.wal) {
                 Err(error @ WalError::Full { .. }) if !self.disk_space.is_closing() => {
                     if space_guard.is_none() {
-                        tracing::error!(fault = %error, "the log waits for room");
+                        tracing::error!(fault = %error, "the write-ahead log is waiting for disk space");
                         space_guard = Some(self.disk_space.wait());
                     }
                     self.commit()?;
@@ -416,7 +416,7 @@ impl LogWorker {
                 }
                 result => {
                     if space_guard.is_some() {
-                        tracing::info!("there is room again, and the log goes on");
+                        tracing::info!("disk space is available again; the write-ahead log has resumed");
                     }
                     return result;
                 }
@@ -425,7 +425,7 @@ impl LogWorker {
     }
 
     async fn purge(&mut self, group: GroupId, up_to: LogPosition, done: Completion) -> Result<(), WalError> {
-        tracing::debug!(group = group.0, up_to = up_to.index, "the log lets go of entries");
+        tracing::debug!(group = group.0, up_to = up_to.index, "purging log entries");
         let index = LogIndex::new(up_to.index);
         #[cfg(feature = "planted")]
         let index = LogIndex::new(index.get() + u64::from(mutations::is_injected(Bug::PurgeOffByOne)));
@@ -543,7 +543,7 @@ mod tests {
         let contents = tail.contents(1, 30, usize::MAX);
         assert_eq!(contents.len(), 29);
         for content in contents {
-            let EntryContent::OnDisk { log_position: place, position } = content else { panic!("nothing is cached") };
+            let EntryContent::OnDisk { log_position: place, position } = content else { panic!("no entry should be cached") };
             let stored = reader.read(position).unwrap();
             assert_eq!(stored.entry().map(|entry| entry.index.get()), Some(place.index));
         }

@@ -170,7 +170,7 @@ impl NetStreamAppend<Types> for Remote {
         S: Stream<Item = AppendEntriesRequest<Types>> + OptionalSend + Unpin + 'static,
     {
         if self.heartbeats_only && self.activity.is_quiet() {
-            let reason = AnyError::error("no majority answers this leader, and it is quiet for a while");
+            let reason = AnyError::error("this leader has lost its quorum and has temporarily paused heartbeats");
             return Box::pin(async move { Err(RPCError::Unreachable(Unreachable::new(&reason))) });
         }
         if self.heartbeats_only && self.control.protocol() >= HEARTBEATS_SINCE {
@@ -301,7 +301,7 @@ impl NetTransferLeader<Types> for Remote {
                 expected: reader.optional_log_id()?,
                 actual: reader.optional_log_id()?,
             })),
-            _other => Err(codec::malformed("an unknown answer to a hand-over")),
+            _other => Err(codec::malformed("unknown response to a leadership transfer")),
         };
         read(&mut reader).map_err(|error| io_to_rpc_error(&error))
     }
@@ -398,7 +398,7 @@ impl Remote {
             biased;
             failed = call.next() => return Err(match failed {
                 Err(reason) => error(&reason),
-                Ok(_early) => io_to_rpc_error(&codec::malformed("an answer before its time")),
+                Ok(_early) => io_to_rpc_error(&codec::malformed("response received before the snapshot was fully sent")),
             }),
             sent = sending => {
                 sent?;
@@ -437,7 +437,7 @@ async fn await_snapshot_response(call: &mut LinkCall, expected: Kind) -> Result<
             return Ok(frame.body.into_bytes());
         }
         if frame.kind != kind::STATE_SNAPSHOT_KEEPALIVE {
-            return Err(io_to_rpc_error(&codec::malformed("an answer that was not asked for")));
+            return Err(io_to_rpc_error(&codec::malformed("unexpected response kind during a snapshot transfer")));
         }
     }
 }

@@ -195,7 +195,7 @@ impl PeerSession {
         let replica = self.groups.replica(group).ok_or_else(unknown)?;
         // Requests to a stalled replica would pile up in memory with every retry.
         if *replica.stalled.borrow() {
-            return Err(io::Error::other("this member's disk is full"));
+            return Err(io::Error::other("this replica's disk is full"));
         }
         Ok(replica)
     }
@@ -207,7 +207,7 @@ impl PeerSession {
         if !self.streams.contains_key(&id) {
             self.streams.retain(|_, requests| !requests.is_closed());
             if self.streams.len() >= OPEN_CALLS_MAX {
-                return Err(io::Error::other("too many streams at once"));
+                return Err(io::Error::other("too many concurrent append streams"));
             }
             let (requests, queue) = mpsc::channel(STREAM_REQUESTS_MAX);
             self.streams.insert(id, requests);
@@ -223,7 +223,7 @@ impl PeerSession {
     fn begin_state_snapshot(&mut self, replica: Replica, header: Bytes, reply: Reply) -> io::Result<()> {
         self.state_snapshots.retain(|_, frames| !frames.is_closed());
         if self.state_snapshots.len() >= OPEN_CALLS_MAX {
-            return Err(io::Error::other("too many snapshots at once"));
+            return Err(io::Error::other("too many concurrent snapshot transfers"));
         }
         let (frames, queue) = mpsc::channel(STATE_SNAPSHOT_FRAMES_MAX);
         self.state_snapshots.insert(reply.id, frames);
@@ -271,11 +271,11 @@ impl SnapshotReceiver {
         while (parts.len() as u64) < count {
             match self.frames.recv().await {
                 Some((kind::STATE_SNAPSHOT_PARTS, message)) => parts.extend(codec::read_parts(message)?),
-                Some(_other) => return Err(codec::malformed("a snapshot without its parts")),
+                Some(_other) => return Err(codec::malformed("snapshot part list is incomplete")),
                 None => return Ok(()),
             }
             if parts.len() > network::STATE_SNAPSHOT_PARTS_MAX {
-                return Err(codec::malformed("a snapshot of too many parts"));
+                return Err(codec::malformed("snapshot has too many parts"));
             }
         }
         let (group, inbox) = (GroupId(self.reply.group), self.inbox.clone());
@@ -291,7 +291,7 @@ impl SnapshotReceiver {
                     incoming = inbox.executor().run_blocking(put).await.flatten()?;
                 }
                 Some((kind::STATE_SNAPSHOT_END, _)) => break,
-                Some(_other) => return Err(codec::malformed("a frame that no snapshot has")),
+                Some(_other) => return Err(codec::malformed("unexpected frame during a snapshot transfer")),
                 // The transfer was aborted; the parts received so far are retained.
                 None => return Ok(()),
             }
@@ -367,13 +367,13 @@ impl Replica {
             kind::HEARTBEAT => {
                 let request = codec::read_append_request(message)?;
                 if !request.entries.is_empty() {
-                    return Err(codec::malformed("a heartbeat with entries"));
+                    return Err(codec::malformed("heartbeat contains entries"));
                 }
                 self.check_leader_log(&request, commits_are_durable)?;
                 // Peers keep sending briefly while a node shuts down; the Raft library would treat that as an
                 // error.
                 if self.raft.metrics().borrow_watched().running_state.is_err() {
-                    return Err(io::Error::other("this member has stopped"));
+                    return Err(io::Error::other("this replica has stopped"));
                 }
                 let matching = request.prev_log_id;
                 let response = self.raft.append_entries(request).await.map_err(io::Error::other)?;
@@ -410,7 +410,7 @@ impl Replica {
                 self.log.tail().state().purged_terms.extend(starts.positions());
                 Ok(FrameBody::EMPTY)
             }
-            _unknown => Err(codec::malformed("a request of unknown kind")),
+            _unknown => Err(codec::malformed("unknown request kind")),
         }
     }
 

@@ -132,7 +132,7 @@ impl Replica {
     pub(crate) fn propose(&self, entry_batch: EntryBatch) -> ReplicaFuture<'_, MachineResponse> {
         Box::pin(async move {
             if entry_batch.body.len() > ENTRY_BATCH_BYTES_MAX {
-                let reason = format!("an entry batch of {} bytes", entry_batch.body.len());
+                let reason = format!("entry batch of {} bytes is too large", entry_batch.body.len());
                 return Err(GroupError::Rejected(reason));
             }
             self.wake().await;
@@ -231,7 +231,7 @@ impl Replica {
                 metrics.changed().await.map_err(stopped)?;
             }
         };
-        let timeout_error = GroupError::Rejected(format!("not so within {} ms", timeout.as_millis()));
+        let timeout_error = GroupError::Rejected(format!("the group did not reach the expected state within {} ms", timeout.as_millis()));
         Box::pin(async move { tokio::time::timeout(timeout, waiting).await.map_err(|_| timeout_error)? })
     }
 
@@ -252,7 +252,7 @@ impl Replica {
         let committed = tail.committed().map_or(0, |position| position.index);
         let reason = leader_missing_entries_message(committed, missing.index);
         if self.halted.set(reason.clone()).is_ok() {
-            tracing::error!(group = self.id.0, %reason, "a member stops");
+            tracing::error!(group = self.id.0, %reason, "replica halted");
             let raft = self.raft.clone();
             tokio::spawn(async move { raft.shutdown().await });
         }

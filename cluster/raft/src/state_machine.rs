@@ -131,7 +131,7 @@ pub trait StateMachine: Any + Send {
     fn checkpoint(&mut self, meta: SnapshotMark) -> io::Result<Checkpoint>;
     /// Runs one short step of the checkpoint in progress. Called between jobs.
     fn step_checkpoint(&mut self) -> io::Result<Checkpoint> {
-        Err(io::Error::other("no checkpoint is under way"))
+        Err(io::Error::other("no checkpoint is in progress"))
     }
     /// Returns the last durable snapshot, if there is one.
     fn state_snapshot(&mut self) -> io::Result<Option<StateSnapshot>>;
@@ -152,7 +152,7 @@ impl ReadQuery {
     ) -> Self {
         Self(Box::new(move |machine| {
             let machine: &mut dyn Any = machine;
-            Box::new(query(machine.downcast_mut().expect("a group has one kind of machine")))
+            Box::new(query(machine.downcast_mut().expect("a group has a single state machine type")))
         }))
     }
 }
@@ -179,7 +179,7 @@ pub(crate) enum Job {
 pub(crate) struct MachineHandle(mpsc::Sender<Job>);
 
 fn stopped() -> io::Error {
-    io::Error::other("the machine's worker has stopped")
+    io::Error::other("the state machine worker has stopped")
 }
 
 impl MachineHandle {
@@ -281,7 +281,7 @@ impl Worker {
             Job::Barrier(done) => drop(done.send(self.health())),
             Job::Checkpoint(meta, done) => {
                 if self.pending_checkpoint.is_some() {
-                    return drop(done.send(Err(io::Error::other("a checkpoint is under way"))));
+                    return drop(done.send(Err(io::Error::other("a checkpoint is already in progress"))));
                 }
                 let progress = self.health().and_then(|()| self.machine.checkpoint(meta));
                 self.pending_checkpoint = Some(done);
@@ -402,13 +402,13 @@ mod tests {
             let first = handle.call(checkpoint).await.err().unwrap().to_string();
             let second = handle.call(checkpoint).await.err().unwrap().to_string();
             assert_eq!(first, second);
-            assert!(handle.call(Job::Barrier).await.is_err(), "nothing more is applied");
+            assert!(handle.call(Job::Barrier).await.is_err(), "no further entries are applied");
             assert_eq!(
                 downcast_result::<u64, _>(handle.read(ReadQuery::new(|machine: &mut FailingMachine| machine.checkpoints)))
                     .await
                     .unwrap(),
                 1,
-                "reading goes on"
+                "reads still succeed"
             );
         });
     }

@@ -16,10 +16,10 @@ pub enum GroupError {
         leader: Option<(NodeId, Peer)>,
     },
     /// Leadership changed while the proposal was in flight.
-    #[error("leadership was lost while the proposal was under way")]
+    #[error("leadership was lost while the proposal was in flight")]
     LeadershipLost,
     /// A quorum is unreachable.
-    #[error("no majority: {0}")]
+    #[error("no quorum: {0}")]
     NoQuorum(String),
     /// The request is invalid.
     #[error("{0}")]

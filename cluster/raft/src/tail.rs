@@ -88,7 +88,7 @@ impl TailState {
         if log_position.index != self.next_index() {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
-                format!("the log goes from entry {} to entry {}", self.next_index(), log_position.index),
+                format!("gap in the log: expected entry {}, found entry {}", self.next_index(), log_position.index),
             ));
         }
         let record = TailEntry {
@@ -267,7 +267,7 @@ impl Tail {
             if state.records.is_empty() {
                 state.first = entry.log_id.index.max(state.first);
             }
-            assert_eq!(entry.log_id.index, state.next_index(), "a log has no hole");
+            assert_eq!(entry.log_id.index, state.next_index(), "log entries must be consecutive");
             let (kind, timestamp, body) = codec::entry_body(entry);
             state.cached_bytes += body.len();
             state.records.push_back(TailEntry {
@@ -332,7 +332,7 @@ impl Tail {
                     bytes += usize::try_from(position.length).unwrap_or(usize::MAX);
                     EntryContent::OnDisk { log_position, position }
                 }
-                (None, None) => unreachable!("an entry that is not durable is in the cache"),
+                (None, None) => unreachable!("an entry that is not durable must be cached"),
             });
             index += 1;
         }
@@ -405,7 +405,7 @@ mod tests {
             |state: &TailState, term, voted_for| state.first_missing_on_leader(LeaderId { term, voted_for }, None, []);
         assert_eq!((missing(&state, 1, 1), missing(&state, 1, 2)), (None, Some(at(1, 15))));
         state.set_vote(Vote::new(2, 1));
-        assert_eq!(missing(&state, 2, 2), None, "who was voted for has lost the election");
+        assert_eq!(missing(&state, 2, 2), None, "the candidate that this node voted for lost the election");
     }
 
     #[test]
@@ -418,17 +418,17 @@ mod tests {
             state.first_missing_on_leader(LeaderId { term: 2, voted_for: 3 }, leader_commit, log.into_iter().flatten())
         };
         let log = |one, other| [Some(one), Some(other)];
-        assert_eq!(missing(&state, Some(at(1, 12)), log(at(1, 15), at(2, 16))), None, "the rest may differ");
+        assert_eq!(missing(&state, Some(at(1, 12)), log(at(1, 15), at(2, 16))), None, "uncommitted entries may differ");
         assert_eq!(missing(&state, None, log(at(1, 11), at(2, 12))), Some(at(2, 12)));
         assert_eq!(
             missing(&state, Some(at(2, 12)), [None; 2]),
             Some(at(1, 15)),
-            "its own entries begin later"
+            "the leader's own entries must start after the commit index"
         );
         assert_eq!(missing(&state, Some(at(2, 16)), [None; 2]), None);
-        assert_eq!(missing(&state, None, [Some(at(0, 5)), None]), None, "what was freed cannot be compared");
+        assert_eq!(missing(&state, None, [Some(at(0, 5)), None]), None, "purged entries cannot be compared");
         state.set_vote(Vote::new(3, 1));
-        assert_eq!(missing(&state, None, log(at(1, 11), at(2, 12))), None, "it leads no more");
+        assert_eq!(missing(&state, None, log(at(1, 11), at(2, 12))), None, "a leader of an earlier term is ignored");
     }
 
     #[test]
@@ -438,17 +438,17 @@ mod tests {
         let mut state = state();
         state.set_vote(Vote { committed: true, ..Vote::new(2, 7) });
         state.set_committed(Some(at(1, 18)));
-        assert!(!state.is_in_sync(7, &idle(2, at(1, 19))), "it does not know that all is committed");
+        assert!(!state.is_in_sync(7, &idle(2, at(1, 19))), "the replica's commit index is behind");
         state.set_committed(Some(at(1, 19)));
         assert!(state.is_in_sync(7, &idle(2, at(1, 19))));
-        assert!(!state.is_in_sync(8, &idle(2, at(1, 19))), "another node leads");
-        assert!(!state.is_in_sync(7, &idle(1, at(1, 19))), "it led before");
+        assert!(!state.is_in_sync(8, &idle(2, at(1, 19))), "another node is the leader");
+        assert!(!state.is_in_sync(7, &idle(1, at(1, 19))), "the leader's term is stale");
         assert!(!state.is_in_sync(7, &idle(2, at(1, 18))) && !state.is_in_sync(7, &idle(2, at(2, 19))));
         state.set_vote(Vote::new(2, 7));
-        assert!(!state.is_in_sync(7, &idle(2, at(1, 19))), "it is not known to be elected");
+        assert!(!state.is_in_sync(7, &idle(2, at(1, 19))), "the vote is not committed");
         state.set_vote(Vote { committed: true, ..Vote::new(2, 7) });
         state.purge(at(2, 30));
-        assert!(state.is_in_sync(7, &idle(2, at(2, 30))), "a snapshot has taken the log's place");
+        assert!(state.is_in_sync(7, &idle(2, at(2, 30))), "a snapshot has replaced the log");
     }
 
     #[test]
@@ -463,16 +463,16 @@ mod tests {
         let position = Position { segment: SegmentNumber::FIRST, offset: 0, length: 1 };
         tail.mark_durable(&[(at(20), position)]);
         assert_eq!([20, 21].map(durable), [Some(20); 2]);
-        assert_eq!(durable(3), Some(3), "what was freed was durable before");
+        assert_eq!(durable(3), Some(3), "purged entries were durable");
     }
 
     #[test]
     fn needed_entries_are_retained_within_the_budget() {
         let at = |index| LogPosition { term: 1, index };
         let mut state = state();
-        assert_eq!(state.purgeable(at(15)), Some(at(15)), "nobody else needs any");
+        assert_eq!(state.purgeable(at(15)), Some(at(15)), "no other consumer retains entries");
         state.enable_retention(1 << 20);
-        assert_eq!(state.purgeable(at(15)), None, "nobody has said how far he is");
+        assert_eq!(state.purgeable(at(15)), None, "the consumer has not reported its progress");
         for (through, expected) in
             [(9, None), (12, Some(at(12))), (11, Some(at(12))), (15, Some(at(15))), (40, Some(at(15)))]
         {
@@ -480,7 +480,7 @@ mod tests {
             assert_eq!(state.purgeable(at(15)), expected, "through {through}");
         }
         state.enable_retention(10 << 10);
-        assert_eq!(state.purgeable(at(15)), Some(at(13)), "two of them have room");
+        assert_eq!(state.purgeable(at(15)), Some(at(13)), "two entries fit in the budget");
         // A snapshot of a different log, or at a later position, replaces all entries.
         for state_snapshot in [LogPosition { term: 2, index: 15 }, at(30)] {
             assert_eq!(state.purgeable(state_snapshot), Some(state_snapshot));

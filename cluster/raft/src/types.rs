@@ -39,7 +39,7 @@ pub const ENTRY_BATCH_BYTES_MAX: usize = 1 << 20;
 
 impl fmt::Debug for EntryBatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "EntryBatch({} bytes, stamp {})", self.body.len(), self.timestamp)
+        write!(f, "EntryBatch({} bytes, timestamp {})", self.body.len(), self.timestamp)
     }
 }
 
@@ -55,7 +55,7 @@ pub struct MachineResponse(pub Bytes);
 
 impl fmt::Debug for MachineResponse {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Answer({} bytes)", self.0.len())
+        write!(f, "Response({} bytes)", self.0.len())
     }
 }
 

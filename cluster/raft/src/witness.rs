@@ -44,15 +44,15 @@ impl LogWitness {
             let last = tail.bounds().1;
             (last, tail.state().vote_term())
         });
-        let name = if observed.group == 0 { "the directory".to_owned() } else { format!("shard {}", observed.group) };
+        let name = if observed.group == 0 { "the cluster directory".to_owned() } else { format!("shard {}", observed.group) };
         let position = LogPosition { term: observed.term, index: observed.index };
         // A log that was never rolled back extends every committed entry: later entries have the same or a
         // higher term.
         if position > LogPosition::default() && last.is_none_or(|last| last < position) {
             let end = last.map_or("is empty".to_owned(), |last| format!("ends at {}", last.index));
-            return Some(format!("entry {} of {name} on it, where its log {end}", position.index));
+            return Some(format!("entry {} of {name} on this node, but the local log {end}", position.index));
         }
-        (voted_term < observed.voted_term).then(|| format!("a later vote of it in {name}"))
+        (voted_term < observed.voted_term).then(|| format!("a later vote by this node in {name}"))
     }
 }
 
@@ -92,7 +92,7 @@ mod tests {
         tail.state().peers.record_vote(5, 2);
         let witness = witness(tail);
         let observed = |peer| witness.observed_logs(NodeId(peer)).first().map(|log| (log.term, log.index, log.voted_term));
-        assert_eq!(observed(2), Some((2, 7, 0)), "what is behind 7 may still be taken back");
+        assert_eq!(observed(2), Some((2, 7, 0)), "entries after 7 may still be truncated");
         assert_eq!(observed(3), Some((2, 4, 0)));
         assert_eq!(observed(4), None, "it was acknowledged to an earlier leader");
         assert_eq!(observed(5), Some((0, 0, 2)));
@@ -106,7 +106,7 @@ mod tests {
         assert_eq!(
             missing(1, 1, 40, 0),
             None,
-            "entries of an earlier term that were never committed have made way"
+            "uncommitted entries of an earlier term were overwritten"
         );
         assert!(missing(1, 2, 10, 0).unwrap().contains("entry 10 of shard 1 on it, where its log ends at 9"));
         assert!(missing(1, 3, 9, 0).is_some());

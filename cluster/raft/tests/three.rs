@@ -1,7 +1,7 @@
 //! Tests three nodes over loopback: agreement, leader failure, a follower rejoining, a snapshot for a replica
 //! that is far behind, and a restart from the local disk.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use bytes::Bytes;
 use fen_net::{ClusterId, Links, Listener, ListenerHandle, NodeId, Security};
@@ -92,7 +92,7 @@ impl ForwardHandler for RejectingHandler {
         _group: GroupId,
         _request: Bytes,
     ) -> Pin<Box<dyn Future<Output = Result<Bytes, String>> + Send>> {
-        Box::pin(async { Err("nothing is served here".to_owned()) })
+        Box::pin(async { Err("forwarded requests are not supported in this test".to_owned()) })
     }
 }
 
@@ -203,7 +203,7 @@ async fn assert_converged(nodes: &[Node], count: u64) {
         tokio::time::timeout(TIMEOUT, catch_up).await.unwrap();
         states.insert(node.state().await);
     }
-    assert_eq!(states.len(), 1, "all members have one state: {states:?}");
+    assert_eq!(states.len(), 1, "all replicas must have the same state: {states:?}");
     assert_eq!(states.first().unwrap().0, count);
 }
 
@@ -270,7 +270,7 @@ async fn new_replica_installs_snapshot_and_becomes_voter() {
     let voters: BTreeSet<NodeId> = nodes.iter().map(|node| node.id).collect();
     nodes[0].group().set_voters(voters.clone()).await.unwrap();
     assert_converged(&nodes, 3_001).await;
-    assert!(nodes[1].stored_snapshot.lock().unwrap().is_some(), "the new member took the snapshot in");
+    assert!(nodes[1].stored_snapshot.lock().unwrap().is_some(), "the new replica must have installed the snapshot");
     let status = nodes[2].group().wait_for(TIMEOUT, |status| status.voters == voters).await.unwrap();
     assert_eq!(status.leader, Some(NodeId(1)));
     nodes[0].group().transfer_leadership(NodeId(2)).await.unwrap();
@@ -409,7 +409,7 @@ async fn unarchived_entries_survive_snapshots_and_restarts() {
         next = last.position.index + 1;
         all.extend(entries);
     }
-    assert!((0..).zip(&all).all(|(index, entry)| entry.position.index == index), "without a hole");
+    assert!((0..).zip(&all).all(|(index, entry)| entry.position.index == index), "the entries must have no gaps");
     let bodies: Vec<Bytes> = all.iter().filter_map(|entry| Some(entry.entry_batch()?.body)).collect();
     assert_eq!((bodies.len(), &bodies[299][..]), (301, &299_u64.to_le_bytes()[..]));
 

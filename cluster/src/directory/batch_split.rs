@@ -42,7 +42,7 @@ enum EventTarget {
 }
 
 fn not_initialised() -> String {
-    "the cluster has not been founded yet".to_owned()
+    "the cluster has not been initialised yet".to_owned()
 }
 
 /// Splits a batch of accounts. The bank's own accounts go to every shard.
@@ -52,7 +52,7 @@ pub fn accounts(directory: &Directory, records: &[u8]) -> Result<Parts, String> 
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or_else(not_initialised)?;
     for record in records.chunks_exact(RECORD_BYTES) {
-        let account = Account::read_from_bytes(record).map_err(|_| "an account's size")?;
+        let account = Account::read_from_bytes(record).map_err(|_| "invalid account record size")?;
         targets.push(match home::home(account.id) {
             Home::Slot(slot) => EventTarget::Shard(directory.shard_of(slot).ok_or_else(not_initialised)?),
             Home::Everywhere => EventTarget::Everywhere,
@@ -71,12 +71,13 @@ pub fn openings(directory: &Directory, records: &[u8]) -> Result<(usize, Parts),
     let first = *groups.first().ok_or_else(not_initialised)?;
     let (mut targets, mut linked) = (Vec::new(), Vec::new());
     for (event, record) in records.chunks_exact(size_of::<AccountOpening>()).enumerate() {
-        let opening = AccountOpening::read_from_bytes(record).map_err(|_| "an opening's size")?;
+        let opening = AccountOpening::read_from_bytes(record).map_err(|_| "invalid opening record size")?;
         let group = match home::home(opening.account.id) {
             Home::Slot(slot) => directory.shard_of(slot).ok_or_else(not_initialised)?,
             Home::Everywhere if groups.len() > 1 => {
                 return Err(format!(
-                    "openings[{event}].account.id: the bank's own accounts have a part on every shard; open it without a limit and a balance, and post transfers"
+                    "openings[{event}].account.id: the bank's own accounts are spread over all \
+                     shards; open the account without a limit or balance, then post transfers"
                 ));
             }
             Home::Everywhere | Home::Inherited => first,
@@ -86,7 +87,8 @@ pub fn openings(directory: &Directory, records: &[u8]) -> Result<(usize, Parts),
             && directory.shard_of(slot) != Some(group)
         {
             return Err(format!(
-                "openings[{event}].contra_account_id: lies on another shard; name one of the bank's own accounts"
+                "openings[{event}].contra_account_id: is on another shard; use one of the bank's own \
+                 accounts"
             ));
         }
         targets.push(EventTarget::Shard(group));
@@ -107,7 +109,8 @@ pub fn limits(directory: &Directory, records: &[u8]) -> Result<(usize, Parts), S
             Home::Slot(slot) => directory.shard_of(slot).ok_or_else(not_initialised)?,
             Home::Everywhere if groups.len() > 1 => {
                 return Err(format!(
-                    "changes[{event}].account_id: the bank's own accounts have a part on every shard, and no limit over all of them"
+                    "changes[{event}].account_id: the bank's own accounts are spread over all shards \
+                     and cannot have a limit"
                 ));
             }
             Home::Everywhere | Home::Inherited => first,
@@ -288,8 +291,8 @@ impl Split {
         match unrouted.or(self.first_cross_shard) {
             None => Ok((self.parts, self.unrouted)),
             Some(event) => Err(format!(
-                "event {event} goes, or is linked, from one shard's customer to another's: the balances after it \
-                 are not of one moment; send it without asking for receipts"
+                "event {event} is a cross-shard transfer or is linked across shards, so its \
+                 resulting balances cannot be read atomically; send it without requesting receipts"
             )),
         }
     }
@@ -396,7 +399,8 @@ pub fn reject_clearing_accounts(kind_number: u16, records: &[u8]) -> Result<(), 
     for (event, record) in records.chunks_exact(RECORD_BYTES).enumerate() {
         if offsets.iter().any(|offset| is_clearing(id(record, *offset))) {
             return Err(format!(
-                "event {event} names an account for money on its way between shards: these are the cluster's own"
+                "event {event} references a cross-shard clearing account, which is reserved for the \
+                 cluster's internal use"
             ));
         }
     }

@@ -181,12 +181,12 @@ pub enum DirectoryChange {
 impl DirectoryChange {
     /// Encodes the change for the log.
     pub fn encode(&self) -> Bytes {
-        Bytes::from(serde_json::to_vec(self).expect("a change is plain data"))
+        Bytes::from(serde_json::to_vec(self).expect("a change is always serializable"))
     }
 
     /// Decodes a change from the log, or returns why this release cannot read it.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, String> {
-        serde_json::from_slice(bytes).map_err(|error| format!("a change of the directory: {error}"))
+        serde_json::from_slice(bytes).map_err(|error| format!("cannot decode a cluster directory change: {error}"))
     }
 }
 
@@ -195,7 +195,7 @@ impl Directory {
     /// be discarded.
     pub(super) fn apply_change(&mut self, apply_change: DirectoryChange) -> Result<(), String> {
         if !matches!(apply_change, DirectoryChange::Found { .. }) && !self.is_initialised() {
-            return Err("the cluster has not been founded yet: fen cluster init".to_owned());
+            return Err("the cluster has not been initialised yet: run fen cluster init".to_owned());
         }
         match apply_change {
             DirectoryChange::Found { nodes, shards, replicas } => self.initialise(nodes, shards, replicas),
@@ -285,10 +285,10 @@ impl Directory {
 
     fn initialise(&mut self, nodes: BTreeMap<u64, NodeEntry>, shards: u32, replicas: u32) -> Result<(), String> {
         if self.is_initialised() {
-            return Err("the cluster has been founded already".to_owned());
+            return Err("the cluster is already initialised".to_owned());
         }
         if nodes.is_empty() || shards == 0 || shards > SHARDS_MAX {
-            return Err(format!("a cluster has nodes, and 1 to {SHARDS_MAX} shards"));
+            return Err(format!("a cluster needs at least one node and 1 to {SHARDS_MAX} shards"));
         }
         self.replicas = replicas;
         let (ids, replicas) = (nodes.keys().copied().collect::<Vec<u64>>(), self.replicas());
@@ -320,7 +320,7 @@ impl Directory {
     /// bootstrap a new cluster from a backup.
     pub(super) fn with_new_nodes(&self, nodes: BTreeMap<u64, NodeEntry>) -> Result<Self, String> {
         if nodes.is_empty() || !self.is_initialised() {
-            return Err("a cluster has nodes, and a directory of its shards".to_owned());
+            return Err("a cluster needs at least one node and an initialised cluster directory".to_owned());
         }
         let mut restored = self.clone();
         let ids: Vec<u64> = nodes.keys().copied().collect();
@@ -346,7 +346,7 @@ impl Directory {
     /// Adds a new node, whose id and addresses must not be in use.
     fn admit(&mut self, node: u64, entry: NodeEntry) -> Result<(), String> {
         if node == 0 {
-            return Err("node: 0 is not a node; count from 1".to_owned());
+            return Err("node: 0 is not a valid node id; ids start at 1".to_owned());
         }
         if self.retired.contains(&node) || self.nodes.contains_key(&node) {
             return Err(format!("node {node}: the id is taken; a new node needs one that was never used"));
@@ -357,7 +357,7 @@ impl Directory {
         if let Some((other, _)) =
             self.nodes.iter().find(|(id, other)| is_taken(other) && !self.leaving.contains(id))
         {
-            return Err(format!("node {node}: node {other} has one of its addresses"));
+            return Err(format!("node {node}: node {other} already uses one of its addresses"));
         }
         self.nodes.insert(node, entry);
         Ok(())
@@ -387,7 +387,7 @@ impl Directory {
             return Ok(());
         }
         if is_leaving || !self.nodes.contains_key(&lost) {
-            return Err(format!("node {lost}: there is none to be replaced"));
+            return Err(format!("node {lost} cannot be replaced: it does not exist or is already leaving"));
         }
         self.leaving.insert(lost);
         self.admit(node, entry)?;
@@ -431,10 +431,10 @@ impl Directory {
             return Ok(());
         }
         if !has_source {
-            return Err(format!("node {from}: it is not a member of shard {group}"));
+            return Err(format!("node {from} has no replica of shard {group}"));
         }
         if has_target {
-            return Err(format!("node {to}: it is a member of shard {group} already"));
+            return Err(format!("node {to} already has a replica of shard {group}"));
         }
         shard.wanted.retain(|node| *node != from);
         shard.wanted.push(to);
@@ -446,7 +446,7 @@ impl Directory {
 
     fn retire(&mut self, node: u64) -> Result<(), String> {
         if !self.leaving.contains(&node) || self.groups().any(|shard| shard.holders.contains(&node)) {
-            return Err(format!("node {node}: it is not on its way out, or still holds a shard"));
+            return Err(format!("node {node} is not being removed, or still has a shard replica"));
         }
         self.leaving.remove(&node);
         self.nodes.remove(&node);
@@ -464,7 +464,7 @@ impl Directory {
             return Err("ledger_must_not_change".to_owned());
         }
         if self.products.len() >= PRODUCTS_MAX {
-            return Err(format!("a cluster keeps {PRODUCTS_MAX} products, versions counted, at most"));
+            return Err(format!("a cluster can store at most {PRODUCTS_MAX} products, counting each version"));
         }
         self.products.push(product);
         Ok(())
@@ -505,14 +505,14 @@ mod tests {
         }
         assert!(
             directory.shards.iter().all(|shard| shard.wanted.len() == 5),
-            "the fifth joins, the sixth has no place"
+            "the fifth node gets a replica, the sixth does not"
         );
         directory.apply_change(DirectoryChange::Remove { node: 1 }).unwrap();
         assert!(directory.shards.iter().all(|shard| shard.wanted.len() == 5 && !shard.wanted.contains(&1)));
         let restored = directory
             .with_new_nodes((1..=7_u16).map(|node| (u64::from(node), entry(node * 10))).collect())
             .unwrap();
-        assert!(restored.shards.iter().all(|shard| shard.founders.len() == 5), "a restored backup has as many");
+        assert!(restored.shards.iter().all(|shard| shard.founders.len() == 5), "a restored cluster has the same replica count");
     }
 
     #[test]
@@ -526,7 +526,7 @@ mod tests {
             assert_eq!(directory, once);
         }
         assert_eq!(directory.keepers, [1, 2, 3, 4]);
-        assert!(directory.shards.iter().all(|shard| shard.wanted == [1, 2, 3]), "three members, no more");
+        assert!(directory.shards.iter().all(|shard| shard.wanted == [1, 2, 3]), "no more than three replicas");
         let rejected = |change| directory.clone().apply_change(change).unwrap_err();
         assert!(rejected(DirectoryChange::Join { node: 4, entry: entry(50) }).contains("taken"));
         assert!(rejected(DirectoryChange::Join { node: 5, entry: entry(40) }).contains("node 4 has one"));
@@ -537,7 +537,7 @@ mod tests {
         directory.apply_change(move_replica.clone()).unwrap();
         directory.apply_change(move_replica).unwrap();
         assert_eq!(directory.shards[0].wanted, [2, 3, 4]);
-        assert_eq!(directory.shards[0].holders, [1, 2, 3, 4], "until it has left");
+        assert_eq!(directory.shards[0].holders, [1, 2, 3, 4], "the old node stays a holder until it has left");
         directory.apply_change(DirectoryChange::MembersLeft { group: 1 }).unwrap();
         assert_eq!(directory.shards[0].holders, [2, 3, 4]);
     }
@@ -552,7 +552,7 @@ mod tests {
         assert!(directory.shards.iter().all(|shard| shard.wanted.contains(&4) && !shard.wanted.contains(&2)));
         assert!(
             directory.clone().apply_change(DirectoryChange::Retire { node: 2 }).is_err(),
-            "it holds shards still"
+            "the node still has shard replicas"
         );
         for group in [1, 2] {
             directory.apply_change(DirectoryChange::MembersLeft { group }).unwrap();
@@ -569,16 +569,16 @@ mod tests {
         let add = |group| DirectoryChange::AddShard { group, nodes: vec![3, 4], from: 0 };
         directory.apply_change(add(3)).unwrap();
         directory.apply_change(add(4)).unwrap();
-        assert!(directory.shard_split.is_some(), "asked for again it is the same one");
+        assert!(directory.shard_split.is_some(), "a retry refers to the same split");
         let other = DirectoryChange::AddShard { group: 4, nodes: vec![1], from: 2 };
         assert!(directory.clone().apply_change(other.clone()).unwrap_err().contains("shard 3 is being made"));
-        assert_eq!((directory.shards.len(), directory.groups().count()), (2, 3), "nobody asks it yet");
+        assert_eq!((directory.shards.len(), directory.groups().count()), (2, 3), "the new shard is not serving yet");
 
         // The first bootstrap node is lost with the only copy.
         let mut aborted = directory.clone();
         aborted.apply_change(DirectoryChange::Replace { lost: 3, node: 5, entry: entry(80) }).unwrap();
         assert_eq!(aborted.groups().count(), 2);
-        assert!(aborted.clone().apply_change(other).is_err(), "the parent has to go on first");
+        assert!(aborted.clone().apply_change(other).is_err(), "the parent must resume first");
         aborted.apply_change(DirectoryChange::SplitDone { group: 3 }).unwrap();
         assert!(aborted.clone().apply_change(add(3)).unwrap_err().contains("the next shard is 4"));
         // Once the other replicas have the copy, that node is replaced like any other.
@@ -608,7 +608,7 @@ mod tests {
         for command in ["aa", "aa", "bb", "aa"] {
             directory.apply_change(product(156, command)).unwrap();
         }
-        assert_eq!(directory.products.len(), 3, "what is in force is not put again");
+        assert_eq!(directory.products.len(), 3, "the current version is not stored again");
         assert_eq!(directory.apply_change(product(840, "cc")), Err("ledger_must_not_change".into()));
         directory.apply_change(DirectoryChange::Shelved { group: 1, count: 99 }).unwrap();
         assert_eq!(directory.shards[0].shelved, 3);

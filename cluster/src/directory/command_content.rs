@@ -394,7 +394,7 @@ impl DecodedProposal {
     /// Decodes a proposal's content.
     pub(crate) fn decode(content: &str) -> Result<Self, String> {
         let unsupported =
-            || "the proposal was made by another release, and cannot be read by this one".to_owned();
+            || "the proposal was created by a different release and cannot be read by this one".to_owned();
         Ok(match serde_json::from_str(content).map_err(|_| unsupported())? {
             ProposedCommand::Records { kind, records } => Self::Records(
                 kind,

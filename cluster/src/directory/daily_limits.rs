@@ -23,8 +23,8 @@ use fen_book::{Behaviour, BusinessDate, LedgerCode};
 const DAYS_PER_YEAR_MAX: i32 = 366;
 
 /// The rejection message for an instruction, which follows the text "does not reach".
-const DAILY_LIMIT_MESSAGE: &str = "so far on one of its days, with what else is submitted for that day: submit it as a payment file each time, which a \
-                          second person releases";
+const DAILY_LIMIT_MESSAGE: &str = "so far on one of its days, with what else is submitted for that day: submit each payment as a \
+     payment file, for approval by a second user";
 
 /// The part of its submitter's daily limit that a file uses once it is registered.
 pub(super) struct SubmittedFile {

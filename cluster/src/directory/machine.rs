@@ -177,7 +177,7 @@ impl DirectoryMachine {
         self.log_time.observe(self.latest);
         let bytes = HEXLOWER
             .decode(stored.batches.as_bytes())
-            .map_err(|_| io::Error::other("the registry of files is not hex"))?;
+            .map_err(|_| io::Error::other("the payment file registry is not valid hex"))?;
         self.batches = Batches::from_bytes(&bytes).map_err(io::Error::other)?;
         self.submitted = stored.submitted;
         self.clock = stored.clock;
@@ -250,7 +250,7 @@ impl DirectoryMachine {
 
     /// Authorises and executes a registry command that names its requester.
     fn apply_authorised(&mut self, rest: &[u8], timestamp: u64) -> io::Result<MachineResponse> {
-        let truncated = || newer_release_error("an order to the registry that ends too early");
+        let truncated = || newer_release_error("truncated registry command");
         let (length, rest) = rest.split_first().ok_or_else(truncated)?;
         let (requester, apply_if_registry_command) = rest.split_at_checked(usize::from(*length)).ok_or_else(truncated)?;
         let mut apply_if_registry_command = BatchOrder::decode(apply_if_registry_command).map_err(newer_release_error)?;
@@ -332,7 +332,7 @@ impl DirectoryBackup {
 
 /// Builds the error for a log entry that this release cannot read.
 fn newer_release_error(error: impl std::fmt::Display) -> io::Error {
-    io::Error::other(format!("{error}: a newer release has written it; install that"))
+    io::Error::other(format!("{error}: written by a newer release; install that release"))
 }
 
 /// Parses the stored directory, provided that this release supports its version.
@@ -340,7 +340,7 @@ fn parse_stored(bytes: &[u8]) -> io::Result<StoredDirectory> {
     let stored: StoredDirectory = serde_json::from_slice(bytes).map_err(io::Error::other)?;
     if stored.directory.version > VERSION {
         return Err(io::Error::other(format!(
-            "the directory has version {}; this release knows {VERSION}",
+            "the cluster directory has version {}; this release supports up to {VERSION}",
             stored.directory.version
         )));
     }
@@ -523,10 +523,10 @@ mod tests {
         };
         let states = [1, 2, 2, 3, 4].map(|key| submit(&mut machine, key, 100, 1));
         let (running, awaits_approval) = (BatchState::GoesOn, BatchState::AwaitsRelease);
-        assert_eq!(states, [running, running, running, running, awaits_approval], "sent again, it counts once");
+        assert_eq!(states, [running, running, running, running, awaits_approval], "a retried file counts once");
         let next_day = NANOSECONDS_PER_DAY;
         assert_eq!([5, 6].map(|key| submit(&mut machine, key, 200, next_day)), [running, awaits_approval]);
-        assert_eq!(submit(&mut machine, 7, 100, next_day), running, "what awaits its release takes no room");
+        assert_eq!(submit(&mut machine, 7, 100, next_day), running, "a file that awaits approval does not count towards the limit");
         // After the first day-end, the business date applies regardless of the clock.
         machine.directory.closed_through = Some(40);
         assert_eq!(submit(&mut machine, 8, 300, next_day), running);
@@ -560,10 +560,10 @@ mod tests {
         };
         let over_limit = "the role of person/li does not reach so far on one of its days, with what else is submitted for that day";
         assert_eq!(instruct("A", 200, 1_000, None), "created");
-        assert_eq!(instruct("B", 101, 10, None), over_limit, "they meet years later");
+        assert_eq!(instruct("B", 101, 10, None), over_limit, "the instructions overlap years later");
         assert_eq!(instruct("B", 101, 10, Some(999)), "created");
         assert_eq!(instruct("C", 100, 1_000, None), "created");
         assert_eq!(instruct("D", 1, 1_000, None), over_limit);
-        assert_eq!(instruct("A", 200, 1_000, None), "exists", "sent again, it is answered as it was");
+        assert_eq!(instruct("A", 200, 1_000, None), "exists", "a retry is idempotent");
     }
 }

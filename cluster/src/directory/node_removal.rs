@@ -15,10 +15,10 @@ impl Directory {
             return Ok(());
         }
         if !self.nodes.contains_key(&node) {
-            return Err(format!("node {node}: there is none to be removed"));
+            return Err(format!("cannot remove node {node}: no such node"));
         }
         if let Some(shard_split) = self.active_split() {
-            return Err(format!("shard {} is being made: wait until it is there", shard_split.shard.group));
+            return Err(format!("shard {} is being created: wait until the split completes", shard_split.shard.group));
         }
         let others: Vec<u64> = self
             .nodes
@@ -27,7 +27,7 @@ impl Directory {
             .filter(|other| *other != node && !self.leaving.contains(other))
             .collect();
         if others.is_empty() {
-            return Err(format!("node {node} is the last one of the cluster"));
+            return Err(format!("cannot remove node {node}: it is the last one in the cluster"));
         }
         for index in 0..self.shards.len() {
             if self.shards[index].wanted.contains(&node) {
@@ -41,7 +41,7 @@ impl Directory {
                     }
                 }
                 if shard.wanted.is_empty() {
-                    return Err(format!("shard {}: no other node can hold it", shard.group));
+                    return Err(format!("shard {}: no other node can host it", shard.group));
                 }
             }
         }
@@ -67,7 +67,7 @@ impl Directory {
             other.peer_address == entry.peer_address || other.client_address == entry.client_address
         };
         if let Some((other, _)) = self.nodes.iter().find(|(id, other)| **id != node && is_taken(other)) {
-            return Err(format!("node {node}: node {other} has one of these addresses"));
+            return Err(format!("node {node}: node {other} already uses one of these addresses"));
         }
         let current = self.nodes.get_mut(&node).ok_or_else(|| format!("node {node}: there is no such node"))?;
         *current = entry;
@@ -108,7 +108,7 @@ mod tests {
         assert_eq!(directory.keepers, [1, 3, 4]);
         assert!(
             directory.clone().apply_change(DirectoryChange::Retire { node: 2 }).is_err(),
-            "it holds shards still"
+            "the node still hosts shards"
         );
         for group in [1, 2] {
             directory.apply_change(DirectoryChange::MembersLeft { group }).unwrap();

@@ -23,7 +23,7 @@ impl Directory {
             if shard_split.end.is_none() && shard_split.shard.founders == nodes {
                 return Ok(());
             }
-            return Err(format!("shard {} is being made: wait until it is there", shard_split.shard.group));
+            return Err(format!("shard {} is being created: wait until the split completes", shard_split.shard.group));
         }
         let next = self.next_shard();
         if group != next || next > SHARDS_MAX {
@@ -34,7 +34,7 @@ impl Directory {
         distinct.dedup();
         let is_active = |node: &u64| self.nodes.contains_key(node) && !self.leaving.contains(node);
         if nodes.is_empty() || distinct.len() != nodes.len() || !nodes.iter().all(is_active) {
-            return Err("a shard has one or more nodes of the cluster, each once".to_owned());
+            return Err("a shard needs one or more distinct nodes of the cluster".to_owned());
         }
         let slots = |shard: &&ShardEntry| self.slots_in(shard.group).count();
         let parent = match from {
@@ -43,7 +43,7 @@ impl Directory {
         };
         let slots: Vec<u16> = self.slots_in(parent).collect();
         if slots.len() < 2 {
-            return Err(format!("shard {parent}: there is none of that number, or it has no slots to give"));
+            return Err(format!("shard {parent} does not exist or has too few slots to split"));
         }
         let shard = ShardEntry {
             group,

@@ -199,10 +199,10 @@ impl Directory {
         }
         let standby = self.standby.as_ref()?;
         Some(if standby.promoted_at.is_some() {
-            format!("site {} is taking over: ask again in a moment", standby.site)
+            format!("site {} is taking over: retry shortly", standby.site)
         } else {
             format!(
-                "site {} is a standby: it answers questions and takes no changes until `fen cluster promote`",
+                "site {} is a standby: it serves reads and rejects changes until `fen cluster promote`",
                 standby.site
             )
         })
@@ -216,7 +216,7 @@ impl Directory {
     /// Applies a two-site change.
     pub(super) fn change_site(&mut self, change: SiteChange) -> Result<(), String> {
         match change {
-            SiteChange::Followed { .. } => Err("only a standby follows".to_owned()),
+            SiteChange::Followed { .. } => Err("only a standby can apply replicated entries".to_owned()),
             SiteChange::Promote { by, at, accept_data_loss } => self.promote(by, at, accept_data_loss),
             SiteChange::TakenOver { feed, fence_fault: fence_error, stopped_at } => {
                 if let Some(Standby { site, cluster, reached: at, .. }) = self.standby.take() {
@@ -227,7 +227,7 @@ impl Directory {
             }
             SiteChange::Fence(fence) => {
                 if self.standby.is_some() {
-                    return Err("this site is a standby: stop its nodes, it needs no fence".to_owned());
+                    return Err("this site is a standby and needs no fence: stop its nodes instead".to_owned());
                 }
                 let current = self.fence.get_or_insert_with(SiteFence::default);
                 if current.site.is_empty() || fence.term > current.term {
@@ -241,13 +241,13 @@ impl Directory {
     fn promote(&mut self, by: Option<Principal>, at: u64, accept_data_loss: bool) -> Result<(), String> {
         let is_enforced = self.access.mode() == Mode::Closed;
         let standby =
-            self.standby.as_mut().ok_or("this site is no standby: there is nothing to take over")?;
+            self.standby.as_mut().ok_or("this site is not a standby, so it cannot be promoted")?;
         if standby.is_promoted(accept_data_loss) {
             return Ok(());
         }
         let mut is_loss_approved = accept_data_loss;
         if is_enforced {
-            let principal = by.as_ref().ok_or("say who you are: grants are in force")?;
+            let principal = by.as_ref().ok_or("authentication required: grants are enforced")?;
             self.access.authorize(Some(principal), Operation::SwitchSites).map_err(|rejection| rejection.to_string())?;
             let person = |principal| self.access.person_of(principal);
             let pending = standby.asked.as_ref().filter(|(_, since)| at.saturating_sub(*since) < PROMOTION_REQUEST_TTL_MS);
@@ -273,7 +273,7 @@ impl SiteFence {
     pub(crate) fn message(&self) -> String {
         let successor =
             if self.site.is_empty() { "another site".to_owned() } else { format!("site {}", self.site) };
-        format!("this site is shut out: {successor} takes its place, ask there")
+        format!("this site is fenced: {successor} takes its place, send requests there")
     }
 }
 
@@ -330,10 +330,10 @@ mod tests {
         let request_promotion = |directory: &mut Directory, name: &str, at| {
             directory.change_site(SiteChange::Promote { by: Some(principal(name)), at, accept_data_loss: false })
         };
-        assert!(request_promotion(&mut closed, "chen", 5).is_err(), "he runs no nodes");
+        assert!(request_promotion(&mut closed, "chen", 5).is_err(), "a security officer is not an operator");
         for at in [6, 7, 8 + PROMOTION_REQUEST_TTL_MS] {
             request_promotion(&mut closed, "li", at).unwrap();
-            assert_eq!(closed.standby.as_ref().unwrap().promoted_at, None, "the same person, or too late");
+            assert_eq!(closed.standby.as_ref().unwrap().promoted_at, None, "the same user, or the request expired");
         }
         request_promotion(&mut closed, "wang", 9 + PROMOTION_REQUEST_TTL_MS).unwrap();
         assert!(closed.standby.as_ref().unwrap().promoted_at.is_some());

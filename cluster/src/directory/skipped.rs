@@ -143,9 +143,9 @@ mod tests {
             directory.apply_change(DirectoryChange::CommandFailed { group: 2, node, failed }).unwrap();
             directory.skipped_in(2).len()
         };
-        assert_eq!(report(1, "a sum"), 0, "one alone");
-        assert_eq!(report(1, "a sum"), 0, "who says it twice is still one");
-        assert_eq!(report(2, "another sum"), 0, "two that fail otherwise");
+        assert_eq!(report(1, "a sum"), 0, "one report is not a quorum");
+        assert_eq!(report(1, "a sum"), 0, "a repeated report counts once");
+        assert_eq!(report(2, "another sum"), 0, "different failures are not a quorum");
         assert_eq!(report(3, "a sum"), 1);
         assert_eq!(report(2, "a sum"), 1, "listed once");
         assert_eq!((directory.skipped_in(1).len(), directory.failures.len()), (0, 0));

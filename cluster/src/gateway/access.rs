@@ -59,7 +59,7 @@ impl Gateway {
             let principal = caller.principal.as_ref().filter(|_| !permissions.is_unrestricted(operation.permission()));
             match (operation, principal) {
                 (Operation::BackUp, Some(principal)) => {
-                    let scope = "all ledgers and products, which a backup holds".to_owned();
+                    let scope = "all ledgers and products, which a backup contains".to_owned();
                     Err(Rejection::OutOfScope { principal: principal.clone(), operation, subject: scope })
                 }
                 _any => Ok(()),
@@ -186,7 +186,8 @@ impl Gateway {
         let active = self.context.router.directory().behaviour;
         if active < LEAVING_SINCE {
             return Err(ServeError::Rejected(format!(
-                "grants need version {LEAVING_SINCE} in force, and {active} is: install the newer release on all nodes, then fen cluster upgrade"
+                "grants require behaviour version {LEAVING_SINCE}, but {active} is active: install \
+                 the newer release on all nodes, then run fen cluster upgrade"
             )));
         }
         self.context.router.change(&DirectoryChange::Access(Box::new(change)), call.deadline).await?;
@@ -218,7 +219,8 @@ impl Gateway {
             return Ok(());
         }
         Err(ServeError::Unavailable(
-            "it is kept, and not every shard has heard of it yet: ask again; `fen cluster status` names what is missing"
+            "the change is stored, but not every shard has received it yet: retry; `fen cluster \
+             status` shows what is missing"
                 .to_owned(),
         ))
     }
@@ -239,7 +241,7 @@ impl Gateway {
         let directory = self.context.router.latest_directory(call.deadline).await?;
         let id = directory.access.proposals().find_pending_duplicate(&proposal).map(|proposal| proposal.id);
         let id =
-            id.ok_or_else(|| ServeError::Unavailable("the proposal was decided meanwhile".to_owned()))?;
+            id.ok_or_else(|| ServeError::Unavailable("the proposal was decided in the meantime".to_owned()))?;
         let message = pending_message(reason, id);
         if let Some(caller) = caller {
             caller.record_rejection(message.clone());
@@ -254,7 +256,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<Response<wire::AccessReply>, Status> {
         let request: Asked = serde_json::from_str(json)
-            .map_err(|error| Status::invalid_argument(format!("a command about access: {error}")))?;
+            .map_err(|error| Status::invalid_argument(format!("invalid access command: {error}")))?;
         let reply = Box::pin(self.handle_access(request, call)).await.inspect_err(|error| {
             if let Some(caller) = Caller::current() {
                 caller.record_rejection(error.to_string());
@@ -316,7 +318,7 @@ impl Gateway {
                 self.authorize_current(Operation::CloseAccess)?;
                 let by = require_principal(Operation::CloseAccess)?;
                 self.change_access(AccessChange::Close { by: by.clone(), at: self.now_ms() }, call).await?;
-                tracing::warn!(%by, "grants are in force from now on");
+                tracing::warn!(%by, "grants are now enforced");
                 self.wait_for_grants(call).await?;
                 Ok(AccessReply::Done { text: "grants are in force".to_owned() })
             }
@@ -325,7 +327,7 @@ impl Gateway {
                 self.directory_supporting(Behaviour::FIFTH, call).await?;
                 let by = require_principal(Operation::ReadProposals)?;
                 self.change_access(AccessChange::Reason { id, by, reason }, call).await?;
-                Ok(AccessReply::Done { text: format!("the reason stands with proposal {id}") })
+                Ok(AccessReply::Done { text: format!("the reason is recorded with proposal {id}") })
             }
             Asked::Withdraw { id } => {
                 self.authorize_current(Operation::DecideProposal)?;
@@ -369,11 +371,11 @@ impl Gateway {
             caller.record_operation(Operation::LogIn, || format!("a link to the console, certificate {serial}"));
         }
         if !caller.is_none_or(Caller::is_identified_by_connection) {
-            return Err(forbidden("a link is made for the holder of a certificate"));
+            return Err(forbidden("a login link requires a client certificate"));
         }
         let console = self.context.console.get();
         let console =
-            console.ok_or_else(|| ServeError::Unavailable("the node is only starting".to_owned()))?;
+            console.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
         let principal = caller.and_then(|caller| caller.principal.as_ref()).map(Principal::to_string).unwrap_or_default();
         let link = self.context.logins.link_with_certificate(&principal, certificate.map(CertificateId::text));
         Ok(AccessReply::Link { url: format!("{console}{link}") })
@@ -409,11 +411,11 @@ impl Gateway {
                 call,
             )
             .await?;
-            return Ok(AccessReply::Done { text: "it waits for a second security officer".to_owned() });
+            return Ok(AccessReply::Done { text: "awaiting approval by a second security officer".to_owned() });
         }
         let text = command.to_string();
         self.change_access(AccessChange::Order { order: command, by: by.clone(), at, proposal: None }, call).await?;
-        tracing::info!(by = ?by.map(|by| by.to_string()), order = text, "who may do what has changed");
+        tracing::info!(by = ?by.map(|by| by.to_string()), order = text, "grants changed");
         self.wait_for_grants(call).await?;
         Ok(AccessReply::Done { text })
     }
@@ -432,7 +434,8 @@ impl Gateway {
         let to_rejection = |error: fen_net::NetError| ServeError::Rejected(error.to_string());
         if newest_crls(lists).map_err(to_rejection)?.is_empty() {
             return Err(ServeError::Rejected(
-                "there is no list of revoked certificates in it: where the authority's folder is, `fen cluster revoke --authority` makes one"
+                "the input contains no certificate revocation list: create one with `fen cluster \
+                 revoke --authority` on the machine that has the CA directory"
                     .to_owned(),
             ));
         }
@@ -458,14 +461,14 @@ impl Gateway {
         });
         let change = AccessChange::RevokeCertificates { lists: merged, by: by.clone(), at: self.now_ms() };
         self.change_access(change, call).await?;
-        tracing::info!(by = ?by.map(|by| by.to_string()), "revoked certificates are refused from now on");
+        tracing::info!(by = ?by.map(|by| by.to_string()), "revoked certificates are now rejected");
         let unresponsive = self.context.await_revocation(&new, call.deadline).await;
         let text = if unresponsive.is_empty() {
-            "every node refuses them".to_owned()
+            "every node rejects them".to_owned()
         } else {
             let unresponsive: Vec<String> = unresponsive.iter().map(u64::to_string).collect();
             format!(
-                "all nodes refuse them but {}: those that are down do so once they are back",
+                "all nodes except {} reject them; nodes that are down will once they are back",
                 unresponsive.join(", ")
             )
         };
@@ -499,7 +502,7 @@ impl Gateway {
         let is_own_name = actor_name.is_empty() || principal.matches_name(actor_name) || person.matches_name(actor_name);
         let mode = directory.access.mode();
         if !is_own_name {
-            let message = format!("by '{actor_name}': {principal} asks for it, and nobody else can be named");
+            let message = format!("by '{actor_name}': the caller is {principal} and cannot act under another name");
             if mode == Mode::Closed {
                 caller.record_rejection(message.clone());
                 return Err(forbidden(message));
@@ -516,7 +519,7 @@ impl Gateway {
 /// Parses decimal ids.
 fn parse_ids(ids: &[String]) -> Result<Vec<u128>, ServeError> {
     let read =
-        |id: &String| id.parse().map_err(|_| ServeError::Rejected(format!("'{id}' is no id in decimal")));
+        |id: &String| id.parse().map_err(|_| ServeError::Rejected(format!("'{id}' is not a decimal id")));
     ids.iter().map(read).collect()
 }
 

@@ -58,7 +58,7 @@ impl PresentedCredential {
     pub(crate) fn from_tls(certificate: Option<&[u8]>) -> Self {
         let principal_of = |der| {
             Principal::from_certificate(der).unwrap_or_else(|reason| {
-                tracing::warn!(reason, "a client's certificate is taken for nobody's");
+                tracing::warn!(reason, "client certificate names no valid principal; treating it as anonymous");
                 None
             })
         };
@@ -92,7 +92,7 @@ pub(crate) fn authenticate(
     if let (Some(issuer), Some(authorization)) = (context.access.issuer(), headers.get(header::AUTHORIZATION)) {
         let token = authorization.to_str().ok().and_then(|text| text.split_once(' '));
         let token = token.filter(|(kind, _)| kind.eq_ignore_ascii_case("bearer"));
-        let (_, token) = token.ok_or("authorization: a bearer token is expected")?;
+        let (_, token) = token.ok_or("authorization: expected a bearer token")?;
         let principal = issuer.principal(token.trim()).map_err(|error| AuthError {
             reason: error.to_string(),
             key_is_unknown: error == TokenError::UnknownKey,
@@ -104,13 +104,13 @@ pub(crate) fn authenticate(
         let is_revoked =
             |id: &CertificateId| credentials.is_some_and(|credentials| credentials.is_revoked(id));
         if certificate.as_ref().is_some_and(is_revoked) {
-            return Err(AuthError::from("the certificate has been revoked: ask for a new one"));
+            return Err(AuthError::from("the certificate has been revoked: request a new one"));
         }
         Ok(Caller::new(principal.clone(), auth_method, from).with_certificate(certificate.clone()))
     };
     match peer.map(|peer| &peer.credential) {
         None | Some(PresentedCredential::Plaintext) => Ok(Caller::new(None, "", from)),
-        Some(PresentedCredential::NoCertificate) => Err("show a certificate of the cluster, or a bearer token".into()),
+        Some(PresentedCredential::NoCertificate) => Err("present a client certificate of this cluster or a bearer token".into()),
         Some(PresentedCredential::Certificate(principal, certificate)) => from_certificate(principal, certificate, "certificate"),
         Some(PresentedCredential::Link(principal, certificate)) => from_certificate(principal, certificate, "link"),
     }

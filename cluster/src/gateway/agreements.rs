@@ -229,7 +229,8 @@ fn shard_of(directory: &Directory, account: AccountId) -> Result<GroupId, ServeE
     match home(account) {
         Home::Slot(slot) => directory.shard_of(slot).ok_or_else(not_bootstrapped),
         Home::Everywhere if directory.shards.len() > 1 => Err(ServeError::Rejected(format!(
-            "account_id: {account} is one of the bank's own, with a part on every shard: agree on a customer's account"
+            "account_id: {account} is an internal bank account with a part on every shard: \
+             agreements require a customer account"
         ))),
         Home::Everywhere | Home::Inherited => Ok(first),
     }

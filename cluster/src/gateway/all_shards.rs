@@ -406,7 +406,8 @@ impl Gateway {
         match &self.home_shards(account)?[..] {
             [home] => self.read_shard(*home, query, call).await,
             _several => Err(ServeError::Rejected(
-                "the bank's own accounts have a part on every shard: a statement tells the balance after each entry"
+                "internal bank accounts have a part on every shard: use a statement to get the \
+                 balance after each entry"
                 .to_owned(),
             )),
         }

@@ -30,7 +30,7 @@ impl Gateway {
             return Err(not_bootstrapped());
         }
         if directory.standby.is_some() {
-            let reason = "this site is a standby: take backups of the site that it follows";
+            let reason = "this site is a standby: take backups on the primary site";
             return Err(ServeError::Rejected(reason.to_owned()));
         }
         // Fail fast if this node is rejected by its peers.
@@ -41,7 +41,7 @@ impl Gateway {
             match self.take_checked_snapshot(&mut previous_imbalance, call).await {
                 Ok(reply) => return Ok(reply),
                 Err(error) if attempts >= ATTEMPTS_MAX || Instant::now() >= call.deadline => return Err(error),
-                Err(error) => tracing::info!(fault = %error, "the picture for a backup is taken again"),
+                Err(error) => tracing::info!(fault = %error, "retrying the backup snapshot"),
             }
             // Let the cross-shard steps that had to wait run first.
             tokio::time::sleep(RETRY_DELAY).await;
@@ -82,7 +82,7 @@ impl Gateway {
         let findings = clearing_check::describe_imbalances(&imbalance);
         if !findings.is_empty() && previous_imbalance.as_ref() != Some(&imbalance) {
             *previous_imbalance = Some(imbalance);
-            return Err(ServeError::Unavailable(format!("money between shards: {}", findings.join("; "))));
+            return Err(ServeError::Unavailable(format!("cross-shard balances do not reconcile: {}", findings.join("; "))));
         }
         Ok(wire::BackupReply { is_checked: true, faults: findings, ..reply })
     }
@@ -103,7 +103,7 @@ impl Gateway {
             run_step(PictureMove::Take, attempt_deadline).await?;
             if self.read_leader_directory(attempt_deadline).await? != before {
                 return Err(ServeError::Unavailable(
-                    "the directory, or a payment file's state in it, keeps changing: ask again".to_owned(),
+                    "the cluster directory or the state of a payment file in it keeps changing: retry".to_owned(),
                 ));
             }
             Ok(before)
@@ -115,13 +115,13 @@ impl Gateway {
         let stored = DirectoryBackup::read(&directory).map_err(|_| malformed_response())?;
         if !stored.directory().shards.iter().map(|shard| GroupId(shard.group)).eq(shards.iter().copied()) {
             return Err(ServeError::Unavailable(
-                "a further shard was founded meanwhile: ask again".to_owned(),
+                "a shard was added during the snapshot: retry".to_owned(),
             ));
         }
         if let Some(shard_split) = stored.directory().active_split() {
             let shard = shard_split.shard.group;
             return Err(ServeError::Unavailable(format!(
-                "shard {shard} is being made: ask again when it is there"
+                "shard {shard} is being created: retry when it is ready"
             )));
         }
         let (mut parts, mut cuts) = (Vec::new(), Cuts::new());

@@ -35,7 +35,7 @@ pub async fn open_in_memory(
     for part in &snapshot.parts {
         let reader = ChunkReader { gateway, snapshot: snapshot.picture, part: *part };
         let contents = Contents::decode(Bytes::from(reader.read_all(What::ContentsFrom).await?));
-        let contents = contents.ok_or("the picture's contents cannot be read")?;
+        let contents = contents.ok_or("cannot read the snapshot's table of contents")?;
         let mut pages = Vec::new();
         for batch in contents.pages.chunks(PAGES_PER_CHUNK) {
             let ids = batch.iter().map(|page| pack_page_id(page.id)).collect();

@@ -20,7 +20,7 @@ use tonic::{Request, Response, Status};
 type RpcReply<T> = Result<Response<T>, Status>;
 
 /// Describes a resource that no role limited to some ledgers may access.
-const DAILY_STANDING_INSTRUCTIONS: &str = "a day's standing instructions, which are of all ledgers";
+const DAILY_STANDING_INSTRUCTIONS: &str = "a day's standing instructions, which span all ledgers";
 
 /// How much of the payment files a caller may see.
 enum FileVisibility {
@@ -64,7 +64,7 @@ impl Batches for Gateway {
     async fn order(&self, request: Request<wire::BatchOrder>) -> RpcReply<wire::BatchReply> {
         let call = Call::from_metadata(request.metadata());
         let command = batches::order(request.into_inner())
-            .ok_or_else(|| Status::invalid_argument("order: none that this release knows"))?;
+            .ok_or_else(|| Status::invalid_argument("order: missing, or not supported by this release"))?;
         if !self.context.router.directory().is_initialised() {
             return Err(status(not_bootstrapped()));
         }
@@ -163,7 +163,8 @@ impl Gateway {
             }
             BatchOrder::Instruct(instruction) if exceeds_limit(instruction.ledger, instruction.amount.unwrap_or_default()) => {
                 return Err(forbidden(format!(
-                    "{}: it is more than {principal} may move alone: submit it as a payment file each time, which a second person releases",
+                    "{}: the amount exceeds the limit of {principal}: submit it each time as a \
+                     payment file, for maker-checker approval",
                     Operation::Instruct.name()
                 )));
             }
@@ -213,7 +214,7 @@ impl Gateway {
         let Some(scope) = self.read_scope(operation) else { return Ok(()) };
         match self.registered_file(key, call).await? {
             Some(file) if !scope.allows_file(file.ledger) => Err(scope.out_of_scope(&match file.ledger {
-                0 => "files of several ledgers".to_owned(),
+                0 => "files with several ledgers".to_owned(),
                 ledger => format!("ledger {ledger}"),
             })),
             Some(_) | None => Ok(()),

@@ -39,7 +39,7 @@ impl Gateway {
     /// Returns the number of settled cross-shard transfers and the discrepancies found.
     pub(super) async fn verify_clearing(&self, call: &Call) -> (u64, Vec<String>) {
         let sum_failed = |error: &ServeError| {
-            (0, vec![format!("money between shards could not be added up, verify again: {error}")])
+            (0, vec![format!("cross-shard balances could not be summed; run verify again: {error}")])
         };
         // Scan history before pausing any shard, so that only new records remain for the pause.
         let first = match self.clearing_parts(call).await {
@@ -92,7 +92,7 @@ impl Gateway {
             let mut current = match self.clearing_parts(call).await {
                 Ok(current) => current,
                 Err(error) => {
-                    return (0, vec![format!("money between shards could not be added up: {error}")]);
+                    return (0, vec![format!("cross-shard balances could not be summed: {error}")]);
                 }
             };
             // The cut's clock advances even when nothing else changes, so exclude it from the comparison.
@@ -110,7 +110,8 @@ impl Gateway {
             }
             tokio::time::sleep(RETRY_DELAY).await;
         }
-        let message = "money kept moving between shards and could not be compared: ask again when fewer payments come in";
+        let message = "cross-shard balances could not be compared because transfers were always in flight: retry \
+             when the payment rate is lower";
         (0, vec![message.to_owned()])
     }
 
@@ -278,7 +279,8 @@ fn reconcile(parts: &Parts, applied_steps: &AppliedSteps) -> (u64, Vec<(u128, St
         let name = format!("clearing account {id} from shard {source} to shard {target}");
         if debits != credits {
             let message = format!(
-                "{name}: its parts were debited {debits} and credited {credits}, and nothing is under way"
+                "{name}: its parts were debited {debits} and credited {credits}, but no transfer is \
+                 in flight"
             );
             errors.push((*id, message));
         }
@@ -335,7 +337,7 @@ mod tests {
             (GroupId(3), part(5, 0, none, (1, 4))),
         ];
         let settled = reconcile(&parts, &AppliedSteps::new());
-        assert_eq!(settled, (2, Vec::new()), "a payee's shard may be another one by now");
+        assert_eq!(settled, (2, Vec::new()), "the payee may have moved to another shard");
     }
 
     #[test]

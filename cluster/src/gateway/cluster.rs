@@ -40,7 +40,7 @@ impl Cluster for Gateway {
         let message = request.into_inner();
         let (group, to) = (GroupId(message.group), NodeId(message.to));
         self.context.transfer_leader(group, to, call.deadline).await.map_err(status)?;
-        self.record_operator_action(&format!("{}: node {} is to lead", name(group.0), to.0));
+        self.record_operator_action(&format!("{}: leadership transfer to node {}", name(group.0), to.0));
         Ok(Response::new(wire::TransferLeaderReply {}))
     }
 
@@ -123,7 +123,7 @@ impl Cluster for Gateway {
         let call = Call::from_metadata(request.metadata());
         let to = u16::try_from(request.into_inner().behaviour).unwrap_or(u16::MAX);
         self.context.upgrade((to != 0).then_some(to), call.deadline).await.map_err(status)?;
-        self.record_operator_action("the newest version is put in force");
+        self.record_operator_action("behaviour version upgrade activated");
         Ok(Response::new(wire::ChangeReply {}))
     }
 
@@ -137,11 +137,11 @@ impl Cluster for Gateway {
         }
         if let Some(Err(error)) = self.context.config_file.get().map(|file| crate::Config::read(file)) {
             return Err(status(ServeError::Rejected(format!(
-                "node {node} goes on as it is, for its configuration cannot be read; if only a newer release can, restart it by hand: \
-                 {error}"
+                "node {node} was not restarted because its configuration cannot be read; if the \
+                 configuration requires a newer release, restart the node manually: {error}"
             ))));
         }
-        self.record_operator_action(&format!("node {node} starts again"));
+        self.record_operator_action(&format!("node {node} is restarting"));
         self.context.restart.notify_one();
         Ok(Response::new(wire::RestartReply {}))
     }

@@ -82,7 +82,7 @@ impl NodeHost {
             (Credential::Connection, ListenerKind::Browsers) => PresentedCredential::NoCertificate,
             (Credential::Token(token), _) => {
                 let token = HeaderValue::from_str(&format!("Bearer {token}"));
-                headers.insert(header::AUTHORIZATION, token.map_err(|_| "this is no token".to_owned())?);
+                headers.insert(header::AUTHORIZATION, token.map_err(|_| "invalid token".to_owned())?);
                 PresentedCredential::NoCertificate
             }
             (Credential::Link { principal, certificate }, _) => {
@@ -170,7 +170,7 @@ impl Host for NodeHost {
             (Mode::Open | Mode::Watched, _) => all_permissions(),
             (Mode::Closed, Some(principal)) => directory.access.permissions(principal),
             (Mode::Closed, None) => {
-                return Err("nobody is named: use a certificate from `fen access issue`, a token, or a link"
+                return Err("not authenticated: use a certificate from `fen access issue`, a token or a login link"
                     .to_owned());
             }
         };

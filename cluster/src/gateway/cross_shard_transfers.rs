@@ -20,7 +20,7 @@ use zerocopy::IntoBytes;
 const POST_OR_VOID: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 fn malformed_response() -> ServeError {
-    ServeError::Unavailable("a shard's answer cannot be read".to_owned())
+    ServeError::Unavailable("malformed response from a shard".to_owned())
 }
 
 /// Sends the same request to all shards concurrently.
@@ -233,6 +233,6 @@ async fn rejection_result(
     let status = if verdict.id.is_zero() { Some(Status::IdAlreadyFailed) } else { verdict.status() };
     let status = status.filter(|status| *status != Status::Created);
     let status = status
-        .ok_or_else(|| ServeError::Unavailable("a transfer between shards is still under way".to_owned()))?;
+        .ok_or_else(|| ServeError::Unavailable("a cross-shard transfer is still in flight".to_owned()))?;
     Ok(PackedResult { timestamp: transfer.timestamp, status: status_on_retry(status.number()) })
 }

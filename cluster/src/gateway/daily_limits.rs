@@ -194,7 +194,8 @@ impl Gateway {
         if let Some(totals_shard) = totals_shard.filter(|_| !amounts.is_empty()) {
             let release_command = SumCommand::Return { person: user, command, amounts };
             if let Err(error) = self.submit_sum_command(totals_shard, &release_command, call).await {
-                tracing::warn!(fault = %error, "what the books have refused takes room in somebody's sum of the day until tomorrow");
+                tracing::warn!(fault = %error, "failed to release the allowance of a rejected command; it counts towards the user's \
+                     daily limit until tomorrow");
             }
         }
     }

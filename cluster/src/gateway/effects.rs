@@ -130,7 +130,7 @@ fn opening_effect(account: &Account, limit: u128) -> ProposalEffect {
     ProposalEffect {
         what: format!("overdraft of {}", account_label(account.id.get())),
         before: "no account".to_owned(),
-        after: if is_limited { limit() } else { "without any limit".to_owned() },
+        after: if is_limited { limit() } else { "unlimited".to_owned() },
     }
 }
 
@@ -269,7 +269,7 @@ impl VisibleState {
                 } else {
                     amount.saturating_neg()
                 };
-                let (subject, after) = (format!("owed of loan {}", describe_loan_operation.loan_id), owed.saturating_add(change));
+                let (subject, after) = (format!("amount owed on loan {}", describe_loan_operation.loan_id), owed.saturating_add(change));
                 vec![ProposalEffect {
                     what: subject,
                     before: format_amount(ledger, owed),
@@ -282,12 +282,12 @@ impl VisibleState {
             }
             LoanAction::WriteOff | LoanAction::ChargeOff | LoanAction::Sell { .. } => {
                 let Some(owed) = owed else { return Vec::new() };
-                let (subject, zero) = (format!("owed of loan {}", describe_loan_operation.loan_id), format_amount(ledger, 0));
+                let (subject, zero) = (format!("amount owed on loan {}", describe_loan_operation.loan_id), format_amount(ledger, 0));
                 vec![ProposalEffect { what: subject, before: format_amount(ledger, owed), after: zero }]
             }
             LoanAction::Reverse { event_id, .. } => {
                 let subject = format!("event {event_id} of loan {}", describe_loan_operation.loan_id);
-                vec![ProposalEffect { what: subject, before: "booked".to_owned(), after: "taken back".to_owned() }]
+                vec![ProposalEffect { what: subject, before: "booked".to_owned(), after: "reversed".to_owned() }]
             }
             LoanAction::Reschedule(_) => Vec::new(),
         }

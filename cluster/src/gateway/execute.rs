@@ -44,7 +44,7 @@ struct DayEnd(wire::DayEnd);
 impl JsonResponse for NamedResult {
     fn write(&self, out: &mut String) {
         let wire::Result { timestamp, name, .. } = &self.0;
-        write!(out, "{{\"timestamp\":{timestamp},\"status\":\"{name}\"}}").expect("a string takes it");
+        write!(out, "{{\"timestamp\":{timestamp},\"status\":\"{name}\"}}").expect("writing to a string cannot fail");
     }
 }
 
@@ -58,7 +58,7 @@ impl JsonResponse for DayEnd {
             out,
             "{{\"timestamp\":{timestamp},\"status\":\"{name}\",\"business_date\":{date},\"loans\":{loans}}}"
         )
-        .expect("a string takes it");
+        .expect("writing to a string cannot fail");
     }
 }
 

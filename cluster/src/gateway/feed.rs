@@ -50,12 +50,12 @@ impl fmt::Display for FeedCursor {
 
 impl FeedCursor {
     fn parse(text: &str) -> Result<Self, String> {
-        let invalid = |reason: &str| format!("the position is refused: {reason}: give the text as it was given");
+        let invalid = |reason: &str| format!("invalid feed position: {reason}: pass the position exactly as it was returned");
         let mut cursor = BTreeMap::new();
         for entry in text.split(',').filter(|entry| !entry.is_empty()) {
-            let (shard, position) = entry.split_once(':').ok_or_else(|| invalid("it names no shard"))?;
-            let shard: u32 = shard.parse().map_err(|_| invalid("it names no shard"))?;
-            let position = position.parse().map_err(|_| invalid("it is not a position of a feed"))?;
+            let (shard, position) = entry.split_once(':').ok_or_else(|| invalid("missing shard number"))?;
+            let shard: u32 = shard.parse().map_err(|_| invalid("missing shard number"))?;
+            let position = position.parse().map_err(|_| invalid("malformed shard position"))?;
             cursor.insert(shard, position);
         }
         Ok(Self(cursor))
@@ -83,7 +83,7 @@ impl Gateway {
         let mut request = request.clone();
         Self::set_audit_subject(|| {
             format!(
-                "all that happens, ledger {}",
+                "all changes, ledger {}",
                 request.ledger.map_or("any".to_owned(), |ledger| ledger.to_string())
             )
         });
@@ -99,7 +99,7 @@ impl Gateway {
         }
         if let Some(unknown) = cursor.0.keys().find(|shard| !shards.contains(shard)) {
             return Err(ServeError::Rejected(format!(
-                "the position is refused: it names shard {unknown}, and this cluster has none of that number"
+                "invalid feed position: shard {unknown} does not exist in this cluster"
             )));
         }
         let (parts_tx, parts) = mpsc::channel(1);
@@ -233,7 +233,7 @@ async fn merge(
                     continue;
                 }
                 Err(ServeError::Unavailable(
-                    "the cluster has another shard now: go on from the last position".to_owned(),
+                    "the cluster's set of shards has changed: resume from the last position".to_owned(),
                 ))
             }
             () = tokio::time::sleep(KEEP_ALIVE_INTERVAL) => Ok(merged.keep_alive()),

@@ -30,7 +30,7 @@ use tonic::{Request, Response, Status};
 const RESULTS_MAX: u32 = fen_ledger::search::FOUND_MAX;
 
 fn invalid_cursor(reason: &str) -> ServeError {
-    ServeError::Rejected(format!("the cursor is refused: {reason}: give the text of `next` as it was given"))
+    ServeError::Rejected(format!("invalid cursor: {reason}: pass the value of `next` unchanged"))
 }
 
 /// Describes a search for the audit stream, starting with the accounts that it names.
@@ -70,7 +70,7 @@ impl SearchCursor {
             Some(Self { timestamp: timestamp.parse().ok()?, shard: shard.parse().ok()? })
         };
         let last = text.split_once('.').and_then(from_parts).filter(|last| last.timestamp > 0);
-        last.map(Some).ok_or_else(|| invalid_cursor("it names no record of a search"))
+        last.map(Some).ok_or_else(|| invalid_cursor("it is not a search cursor"))
     }
 
     /// Returns the timestamp after which a shard's page starts.
@@ -153,7 +153,7 @@ impl Gateway {
         let group = GroupId(shard);
         match self.context().router.directory().shard(group) {
             Some(_) => Ok(group),
-            None => Err(ServeError::Rejected(format!("shard: there is no shard {shard}"))),
+            None => Err(ServeError::Rejected(format!("shard: shard {shard} does not exist"))),
         }
     }
 
@@ -307,14 +307,14 @@ impl Gateway {
             ExportCursor { shard, record: 0, ends }
         } else {
             ExportCursor::parse(&request.after)
-                .ok_or_else(|| invalid_cursor("it names no record of an export"))?
+                .ok_or_else(|| invalid_cursor("it is not an export cursor"))?
         };
         let below = cursor.ends.get(&cursor.shard).copied();
         let group = self.known_shard(cursor.shard)?;
         let response = self.read_shard(group, &part(cursor.record, below), call).await?;
         let exported: wire::ExportPart = peer_request::decode_message(response).map_err(ServeError::Unavailable)?;
         if below.is_some_and(|below| exported.below_record < below) {
-            return Err(invalid_cursor("it is of another cluster's history, which is longer"));
+            return Err(invalid_cursor("it belongs to another cluster with a longer history"));
         }
         let following = cursor.ends.range(cursor.shard + 1..).next().map(|(shard, _)| *shard);
         let next = match (exported.next_record, following) {
@@ -380,7 +380,8 @@ impl Gateway {
         }
         if request.with_caller && self.read_scope(Operation::Prove).is_some() {
             return Err(forbidden(
-                "who asked is proved with all records in between: it takes a role that reads all ledgers and products",
+                "a proof of the caller includes all intervening records, so it requires a role that \
+                 can read all ledgers and products",
             ));
         }
         peer_request::decode_message(self.read_shard(group, &ShardQuestion::Inclusion(request), call).await?)

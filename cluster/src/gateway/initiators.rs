@@ -14,7 +14,7 @@ type InitiatorNames = Vec<Option<String>>;
 
 fn wire_ids(ids: &[u128]) -> Result<wire::Ids, ServeError> {
     if ids.len() > EVENTS_MAX {
-        let reason = format!("{} ids; the most in one call are {EVENTS_MAX}", ids.len());
+        let reason = format!("{} ids; the maximum per call is {EVENTS_MAX}", ids.len());
         return Err(ServeError::Rejected(reason));
     }
     Ok(super::execute::ids(ids.iter().copied()))

@@ -79,7 +79,7 @@ service! {
             wire::RecordKind::Accounts => kind::CREATE_ACCOUNTS,
             wire::RecordKind::Transfers => kind::CREATE_TRANSFERS,
             wire::RecordKind::Unspecified => {
-                return Err(Status::invalid_argument("kind: accounts or transfers"));
+                return Err(Status::invalid_argument("kind: must be accounts or transfers"));
             }
         };
         let (results, leader) =
@@ -150,7 +150,7 @@ service! {
         let call = Call::from_metadata(request.metadata());
         let query = request.into_inner();
         let statement = self.loan_statement(query, &call).await.map_err(status)?;
-        let not_found = || Status::not_found(format!("there is no loan {}", records::wide(query.loan_id)));
+        let not_found = || Status::not_found(format!("loan {} does not exist", records::wide(query.loan_id)));
         Ok(Self::read_response(statement.ok_or_else(not_found)?, &call))
     }
 

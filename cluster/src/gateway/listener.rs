@@ -120,7 +120,7 @@ impl GatewayListener {
             tasks.push(tokio::spawn(async move {
                 let router = axum::serve(listener, router).with_graceful_shutdown(shutdown_signal);
                 if let Err(error) = router.await {
-                    tracing::error!(%error, "the watchers' door is closed");
+                    tracing::error!(%error, "metrics listener stopped");
                 }
             }));
         }
@@ -179,7 +179,7 @@ fn add_reflection(grpc: Routes) -> Routes {
             .register_encoded_file_descriptor_set(fen_api::DESCRIPTORS)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
-    let expect_message = "what was made from the protocol can be read";
+    let expect_message = "the generated descriptors are valid";
     grpc.add_service(builder().build_v1().expect(expect_message)).add_service(builder().build_v1alpha().expect(expect_message))
 }
 

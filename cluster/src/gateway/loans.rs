@@ -318,7 +318,8 @@ fn require_behaviour(directory: &Directory, needs: Behaviour) -> Result<(), Serv
         return Ok(());
     }
     Err(ServeError::Rejected(format!(
-        "this states terms that are known from behaviour {needs} on, and the cluster goes by {}: `fen cluster upgrade` first",
+        "these terms require behaviour version {needs}, but the cluster is at version {}: run `fen \
+         cluster upgrade` first",
         directory.behaviour
     )))
 }

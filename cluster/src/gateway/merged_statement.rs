@@ -25,10 +25,10 @@ impl ShardCursors {
         let mut cursors = BTreeMap::new();
         for entry in text.split(',').filter(|entry| !entry.is_empty()) {
             let (shard, cursor) = entry.split_once(':').ok_or(
-                "the cursor is refused: it is of one shard, and this account has a part on several: give the text of \
-                 `next` as it was given",
+                "invalid cursor: it is a single-shard cursor, but this account spans several shards: \
+                 pass the value of `next` unchanged",
             )?;
-            let shard: u32 = shard.parse().map_err(|_| "the cursor is refused: it names no shard")?;
+            let shard: u32 = shard.parse().map_err(|_| "invalid cursor: missing shard number")?;
             let cursor = cursor.parse::<Cursor>().map_err(|error| error.to_string())?;
             cursors.insert(shard, cursor);
         }
@@ -166,7 +166,8 @@ pub(super) fn merge_page(
         let Some((_, _, index)) = next else { break };
         let balances = |parts: &mut Vec<ShardPage>| {
             sum_parts(parts.iter_mut().map(|part| part.current_balances(newest_first)))
-                .ok_or("history cannot be read: what a part of the account had is not known, or too much")
+                .ok_or("cannot read history: the balance of one shard's part of the account is unknown, or \
+                     the total overflows")
         };
         // Newest first, sum the parts before the line is consumed. Oldest first, sum them afterwards.
         let before = if newest_first { Some(balances(&mut parts)?) } else { None };
@@ -287,7 +288,7 @@ mod tests {
                     None => page.opening,
                     Some(query) => {
                         let Some(wire::period::Of::Stamps(timestamps)) = query.period.unwrap().of else {
-                            panic!("asked by stamps")
+                            panic!("expected a timestamp period")
                         };
                         let entry_count = shard.timestamps.iter().filter(|timestamp| **timestamp <= timestamps.max).count();
                         Some(balances(entry_count as u128))

@@ -43,26 +43,26 @@ pub(crate) fn install() {
             }
         });
         if let Err(error) = upkeep_thread {
-            tracing::warn!(%error, "figures are folded only when somebody asks for them");
+            tracing::warn!(%error, "cannot start the metrics upkeep thread; histograms are aggregated only when scraped");
         }
         Some(handle)
     });
 }
 
 fn describe() {
-    metrics::describe_counter!("fen_calls_total", "Calls of clients, by call and outcome");
-    metrics::describe_histogram!("fen_call_seconds", "From a call's arrival to its answer");
-    metrics::describe_histogram!("fen_log_write_seconds", "One durable write of the node's log");
-    metrics::describe_histogram!("fen_apply_seconds", "One entry batch applied by a group's machine");
+    metrics::describe_counter!("fen_calls_total", "Client calls, by call and outcome");
+    metrics::describe_histogram!("fen_call_seconds", "Latency of a call, from arrival to response");
+    metrics::describe_histogram!("fen_log_write_seconds", "Latency of one durable write to the node's log");
+    metrics::describe_histogram!("fen_apply_seconds", "Time for a group's state machine to apply one entry batch");
     metrics::describe_counter!("fen_archive_bytes_total", "Bytes of log that this node has archived");
-    metrics::describe_counter!("fen_archive_faults_total", "Rounds in which a log could not be archived");
+    metrics::describe_counter!("fen_archive_faults_total", "Archiving rounds that failed");
     metrics::describe_counter!(
         "fen_archive_gaps_total",
-        "Stretches of log that were cut before they were archived"
+        "Log ranges that were purged before they were archived"
     );
     metrics::describe_counter!(
         "fen_connections_refused_total",
-        "Connections of peers and clients that were refused or broken off, by door and reason"
+        "Peer and client connections that were rejected or aborted, by listener (label door) and reason"
     );
     // Alerts use the increase of these counters. Prometheus misses the first increase unless the counter was
     // exported as zero before.
@@ -101,11 +101,11 @@ impl Gauges {
     fn put<V: Display>(&mut self, name: &str, help: &str, values: impl IntoIterator<Item = (String, V)>) {
         let mut lines = String::new();
         for (labels, value) in values {
-            writeln!(lines, "{name}{{node=\"{}\"{labels}}} {value}", self.node).expect("a string takes it");
+            writeln!(lines, "{name}{{node=\"{}\"{labels}}} {value}", self.node).expect("writing to a String cannot fail");
         }
         if !lines.is_empty() {
             write!(self.text, "# HELP {name} {help}\n# TYPE {name} gauge\n{lines}")
-                .expect("a string takes it");
+                .expect("writing to a String cannot fail");
         }
     }
 
@@ -161,21 +161,22 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let mut put_each = |name: &str, help: &str, value: &dyn Fn(&wire::GroupStatus) -> u64| {
         gauges.put(name, help, groups.iter().map(|status| (group(status.group), value(status))));
     };
-    put_each("fen_group_leads", "1 where this node leads the group", &|group| u64::from(group.leader == node));
-    put_each("fen_group_has_leader", "1 where this node knows a leader of the group", &|group| {
+    put_each("fen_group_leads", "1 if this node is the group's leader", &|group| u64::from(group.leader == node));
+    put_each("fen_group_has_leader", "1 if this node knows a leader of the group", &|group| {
         u64::from(group.leader != 0)
     });
-    put_each("fen_group_term", "The group's term: it rises with every election", &|group| group.term);
-    put_each("fen_group_last_index", "The last entry in this node's log", &|group| group.last_index);
-    put_each("fen_group_applied_index", "The last entry that this node has applied", &|group| {
+    put_each("fen_group_term", "The group's Raft term, which increases with every election", &|group| group.term);
+    put_each("fen_group_last_index", "Index of the last entry in this node's log", &|group| group.last_index);
+    put_each("fen_group_applied_index", "Index of the last entry that this node has applied", &|group| {
         group.applied_index
     });
     put_each(
         "fen_group_purged_index",
-        "The last entry that this node's log has freed: a member that lacks it gets a snapshot",
+        "Index of the last entry purged from this node's log; a replica that is missing it needs a \
+         snapshot",
         &|group| group.purged_index,
     );
-    put_each("fen_group_voters", "How many nodes vote", &|group| group.voters.len() as u64);
+    put_each("fen_group_voters", "Number of voting replicas", &|group| group.voters.len() as u64);
     // Only the leader knows which replicas are reachable. A single-replica group is not meant to survive a
     // node failure.
     let led_groups = groups.iter().filter(|group| group.leader == node && group.voters.len() > 1);
@@ -197,7 +198,7 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut Gauges) {
         let known_lags = status.lags.iter().filter(|lag| !lag.is_unheard);
         known_lags.map(|lag| (group(status.group) + &label("member", lag.node), lag.entries))
     });
-    gauges.put("fen_member_lag_entries", "On the leader: what a member still lacks", lags);
+    gauges.put("fen_member_lag_entries", "On the leader: the number of entries by which a replica lags", lags);
 }
 
 /// Writes the gauges for the shards' queues and skipped commands.
@@ -206,7 +207,8 @@ fn write_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let shards = directory.shards.iter().map(|shard| shard.group);
     gauges.put(
         "fen_commands_passed_over",
-        "Commands of the shard's log that failed an assertion on a majority of its members, and are passed over",
+        "Commands in the shard's log that are skipped because they failed an assertion on a quorum \
+         of replicas",
         shards.map(|shard| (group(shard), directory.skipped_in(shard).len())),
     );
     let proposers = context.router.proposers();
@@ -214,15 +216,15 @@ fn write_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
         let values = proposers.iter().map(|proposer| (group(proposer.group().id().0), value(proposer)));
         gauges.put(name, help, values);
     };
-    put_each("fen_shard_waiting_bytes", "Room that waiting commands take, of 64 MiB", &|proposer| {
+    put_each("fen_shard_waiting_bytes", "Size of the queued commands; the limit is 64 MiB", &|proposer| {
         proposer.waiting_kib() << 10
     });
     put_each(
         "fen_shard_waiting_kib",
-        "As fen_shard_waiting_bytes, in KiB; for dashboards of the first release",
+        "Same as fen_shard_waiting_bytes, in KiB; kept for dashboards of the first release",
         &|proposer| proposer.waiting_kib(),
     );
-    put_each("fen_shard_waiting_commands", "Commands that wait for an entry batch, of 1024", &|proposer| {
+    put_each("fen_shard_waiting_commands", "Commands queued for an entry batch; the limit is 1024", &|proposer| {
         proposer.waiting_commands()
     });
 }
@@ -232,22 +234,22 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
     let health = context.health().await;
     gauges.put(
         "fen_group_can_commit",
-        "1 where the group has just committed something that this node asked for",
+        "1 if the group has just committed a probe from this node",
         health.groups.iter().map(|health| (group(health.group), u8::from(health.fault.is_empty()))),
     );
     let shards = health.groups.iter().filter(|health| health.group > 0);
     gauges.put(
         "fen_shard_time_ahead_seconds",
-        "How far the time in a shard's books is ahead of the node's clock",
+        "How far the shard's ledger time is ahead of the node's clock",
         shards.map(|health| (group(health.group), seconds(health.time_ahead_ms))),
     );
     if health.disk_bytes > 0 {
-        gauges.put_single("fen_disk_free_bytes", "Free on the disk with the node's data", health.disk_free_bytes);
-        gauges.put_single("fen_disk_bytes", "The size of that disk", health.disk_bytes);
+        gauges.put_single("fen_disk_free_bytes", "Free space on the node's data disk", health.disk_free_bytes);
+        gauges.put_single("fen_disk_bytes", "Total size of the node's data disk", health.disk_bytes);
     }
     gauges.put_single(
         "fen_clock_ahead_seconds",
-        "How far the node's clock is ahead of most others', below nought behind",
+        "How far the node's clock is ahead of most other nodes; negative if it is behind",
         seconds(health.clock_ahead_ms),
     );
     let clocks = context.router.clocks().offsets_ms().into_iter();
@@ -258,36 +260,38 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut Gauges) {
     );
     gauges.put(
         "fen_member_stopped",
-        "1 where this node's member of the group has stopped, for its log or its books are not as the others'",
+        "1 if this node's replica of the group has stopped because its log or ledger diverges from \
+         the others",
         context.stopped().into_iter().map(|(stopped, _)| (group(stopped), 1)),
     );
     let rejected: BTreeSet<u64> = context.router.rejected_peers().into_iter().map(|(peer, _)| peer).collect();
     gauges.put(
         "fen_peer_refused",
-        "1 for a node that this one refuses: its disk is older than it was, another one, or it was replaced",
+        "1 for a peer that this node rejects because its disk is stale or different, or because it \
+         was replaced",
         rejected.into_iter().map(|peer| (label("peer", peer), 1)),
     );
     gauges.put(
         "fen_archive_behind_seconds",
-        "Since when something was done that is not in the log archive, as this node sees it",
+        "Age of the oldest change that is not yet in the log archive, as seen by this node",
         health.archives.iter().map(|archive| (group(archive.group), seconds(archive.behind_ms))),
     );
     if let Some(days) = health.certificate_days {
-        gauges.put_single("fen_certificate_days", "Until the node's certificate ends", days);
+        gauges.put_single("fen_certificate_days", "Days until the node's certificate expires", days);
     }
     if let Some(at_ms) = health.backup_at_ms {
         gauges.put_single(
             "fen_backup_timestamp_seconds",
-            "When the last backup was taken, as far as the node was told",
+            "Time of the last backup reported to this node",
             at_ms / 1_000,
         );
         gauges.put_single(
             "fen_backup_checked",
-            "1 where that backup was held against itself and found right",
+            "1 if the last backup passed its consistency check",
             u8::from(health.backup_is_checked),
         );
     }
-    gauges.put_single("fen_memory_bytes", "What the node's process holds in memory", health.memory_bytes);
+    gauges.put_single("fen_memory_bytes", "Memory used by the node's process", health.memory_bytes);
     let release = label("release", env!("CARGO_PKG_VERSION"));
     gauges.put_labelled("fen_build_info", "The release that the node runs; always 1", release, 1);
 }
@@ -315,8 +319,8 @@ async fn write_cross_shard_gauges(context: &NodeContext, gauges: &mut Gauges) {
     }
     gauges.put(
         "fen_crossings_open",
-        "On the leader: transfers to other shards that are under way or reserved",
+        "On the leader: transfers to other shards that are in flight or pending",
         counts,
     );
-    gauges.put("fen_in_flight_minor_units", "On the leader: their money, by ledger", sums);
+    gauges.put("fen_in_flight_minor_units", "On the leader: the amount of open transfers to other shards, by ledger", sums);
 }

@@ -29,7 +29,7 @@ impl Gateway {
             return Ok(());
         }
         Err(ServeError::Unavailable(
-            "the product is kept, and not on every shard's shelf yet: ask again".to_owned(),
+            "the product is stored but not yet registered on every shard: retry the request".to_owned(),
         ))
     }
 

@@ -26,7 +26,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// The placeholder for content that the caller may not see.
-const HIDDEN: &str = "about customers, whom your role does not see";
+const HIDDEN: &str = "concerns customers that your role cannot view";
 
 /// The outcome of an approved proposal: a description, and whether any part of it took effect.
 struct ProposalOutcome {
@@ -200,7 +200,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<AccessReply, ServeError> {
         let directory = self.context.router.latest_directory(call.deadline).await?;
-        let not_found = || ServeError::Rejected(format!("there is no proposal {id}"));
+        let not_found = || ServeError::Rejected(format!("proposal {id} does not exist"));
         let proposal = directory.access.proposals().get(id).cloned().ok_or_else(not_found)?;
         if let Some(caller) = Caller::current() {
             caller.set_subject(format!("proposal {id}: {}", proposal.text));
@@ -230,9 +230,9 @@ impl Gateway {
         if directory.access.proposals().is_done(id) {
             self.release_allowance(allowed, call).await;
             self.wait_for_grants(call).await?;
-            return Ok(AccessReply::Done { text: format!("proposal {id} was released and done before") });
+            return Ok(AccessReply::Done { text: format!("proposal {id} was already approved and executed") });
         }
-        tracing::info!(proposal = id, operation = proposal.operation, made_by = %proposal.by, released_by = %approver, "a proposal is released");
+        tracing::info!(proposal = id, operation = proposal.operation, made_by = %proposal.by, released_by = %approver, "proposal approved");
         let Some(decoded) = decoded else {
             let order = serde_json::from_str(&proposal.content)
                 .map_err(|error| ServeError::Rejected(error.to_string()))?;
@@ -240,7 +240,7 @@ impl Gateway {
             self.change_access(change, call).await?;
             self.wait_for_grants(call).await?;
             self.context.access.audit_approval(&proposal, &approver, "done", "answered");
-            return Ok(AccessReply::Done { text: format!("proposal {id} is released: done") });
+            return Ok(AccessReply::Done { text: format!("proposal {id} approved: done") });
         };
         let maker = Arc::new(Caller::from_proposal(&proposal.by, &approver, known_grants(&directory)));
         maker.set_allowance(allowed);
@@ -255,10 +255,10 @@ impl Gateway {
         let audit_outcome = if outcome.is_done { "answered" } else { "refused" };
         self.context.access.audit_approval(&proposal, &approver, &outcome.text, audit_outcome);
         if outcome.is_done {
-            return Ok(AccessReply::Done { text: format!("proposal {id} is released: {}", outcome.text) });
+            return Ok(AccessReply::Done { text: format!("proposal {id} approved: {}", outcome.text) });
         }
         Err(ServeError::Rejected(format!(
-            "proposal {id} was approved, and nothing was done: the books refuse it, {}",
+            "proposal {id} was approved but had no effect, because the ledger rejected it: {}",
             outcome.text
         )))
     }
@@ -272,7 +272,7 @@ impl Gateway {
                 self.check_change(&change, call).await?;
                 let change: DirectoryChange = change;
                 self.context.change(&change, call.deadline).await?;
-                ProposalOutcome { text: "under way".to_owned(), is_done: true }
+                ProposalOutcome { text: "in progress".to_owned(), is_done: true }
             }
             DecodedProposal::Agreements(command) => summarize(self.agreements(&command.encode(), call).await?),
             DecodedProposal::Loans(command) => summarize(self.loans(&command.encode(), call).await?.results),

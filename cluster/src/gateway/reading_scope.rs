@@ -122,7 +122,7 @@ impl ReadingScope {
             is_requested(entry.ledger) && self.allows(entry.ledger, 0) && !self.allows(entry.ledger, product)
         };
         if self.products.is_some() && self.directory.products.iter().any(is_hidden) {
-            return Err(self.out_of_scope("all products, of which this tells"));
+            return Err(self.out_of_scope("all products, which this request covers"));
         }
         Ok(())
     }
@@ -144,7 +144,7 @@ impl ReadingScope {
             (Some(ledger), _) => Err(scope_error(format!("ledger {ledger}"))),
             (None, None) => Ok(None),
             (None, Some([only])) => Ok(Some(*only)),
-            (None, Some(several)) => Err(scope_error(format!("all ledgers, only {several:?}: name one of them"))),
+            (None, Some(several)) => Err(scope_error(format!("all ledgers, only {several:?}: specify one of them"))),
         }
     }
 

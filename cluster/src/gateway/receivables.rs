@@ -128,7 +128,7 @@ impl Gateway {
         let receivables = || orders.iter().filter_map(|order| Some((order, receivable_of(order)?)));
         if receivables().any(|(_, order)| matches!(order.act, ReceivableAction::Settle { .. })) {
             return Err(ServeError::Rejected(
-                "only the cluster itself settles payments of receivables".to_owned(),
+                "receivable payments can only be settled by the cluster itself".to_owned(),
             ));
         }
         if receivables().next().is_none() {

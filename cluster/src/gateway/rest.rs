@@ -81,7 +81,7 @@ pub(crate) fn routes(gateway: Gateway) -> Router {
         .layer(from_fn(exact_numbers))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .method_not_allowed_fallback(async || {
-            error(StatusCode::METHOD_NOT_ALLOWED, "", "another method is for this page: see /v1/openapi.json")
+            error(StatusCode::METHOD_NOT_ALLOWED, "", "method not allowed for this path: see /v1/openapi.json")
         })
         .with_state(gateway)
 }
@@ -91,7 +91,7 @@ async fn exact_numbers(request: Request, next: Next) -> Response {
     match request.headers().get(NUMBERS_KEY).map(HeaderValue::as_bytes) {
         None => return next.run(request).await,
         Some(b"text") => {}
-        Some(_) => return error(StatusCode::BAD_REQUEST, "Fen-Numbers", "known is `text`"),
+        Some(_) => return error(StatusCode::BAD_REQUEST, "Fen-Numbers", "the only supported value is `text`"),
     }
     let (mut parts, body) = next.run(request).await.into_parts();
     match parts.headers.get(header::CONTENT_TYPE).map(HeaderValue::as_bytes) {
@@ -106,7 +106,7 @@ async fn exact_numbers(request: Request, next: Next) -> Response {
     }
     let body_text = to_bytes(body, usize::MAX).await.ok().and_then(|bytes| String::from_utf8(bytes.into()).ok());
     let Some(text) = body_text else {
-        return error(StatusCode::SERVICE_UNAVAILABLE, "", "the answer broke off: ask again");
+        return error(StatusCode::SERVICE_UNAVAILABLE, "", "the response was interrupted: retry the request");
     };
     parts.headers.remove(header::CONTENT_LENGTH);
     Response::from_parts(parts, Body::from(quote_large_numbers(&text)))
@@ -137,9 +137,9 @@ pub(crate) fn error(status: StatusCode, field: &str, reason: &str) -> Response {
 pub(crate) async fn not_found(headers: HeaderMap) -> Response {
     let kind = headers.get(header::CONTENT_TYPE);
     if kind.is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc")) {
-        return tonic::Status::unimplemented("there is no such call").into_http();
+        return tonic::Status::unimplemented("unknown method").into_http();
     }
-    error(StatusCode::NOT_FOUND, "", "there is no such page; /v1/openapi.json lists them")
+    error(StatusCode::NOT_FOUND, "", "unknown path; /v1/openapi.json lists all paths")
 }
 
 /// A response extension that marks a retryable error as caused by overload. Clients get the same status when
@@ -197,14 +197,14 @@ fn single_result(reply: &str) -> Response {
     let results = reply.find("\"results\":[").and_then(|offset| reply.get(offset + 11..reply.len().checked_sub(2)?));
     match results {
         Some(result) if result != "null" => json(StatusCode::OK, result.to_owned()),
-        _nothing => error(StatusCode::NOT_FOUND, "id", "there is none with this id"),
+        _nothing => error(StatusCode::NOT_FOUND, "id", "no record has this id"),
     }
 }
 
 /// Converts a request body into a command with the given `op`, or returns a validation error.
 fn command_with_op(op: &str, body: &[u8]) -> Result<String, FieldError> {
     let text = std::str::from_utf8(body)
-        .map_err(|error| Place::Root.error(format!("not UTF-8 after byte {}", error.valid_up_to())))?;
+        .map_err(|error| Place::Root.error(format!("invalid UTF-8 after byte {}", error.valid_up_to())))?;
     // Parse the body on its own first, so that columns in error messages refer to the body.
     parse(text).map_err(|malformed| Place::Root.error(malformed.to_string()))?;
     let Some(fields) = text.trim_start().strip_prefix('{') else {
@@ -274,7 +274,7 @@ async fn loan_event(
 ) -> Response {
     if !fen_json::loans::LOAN_OPS.contains(&op.as_str()) {
         let known_ops = fen_json::loans::LOAN_OPS.join(", ");
-        return error(StatusCode::NOT_FOUND, "op", &format!("no event of a loan; known are {known_ops}"));
+        return error(StatusCode::NOT_FOUND, "op", &format!("unknown loan event; expected one of {known_ops}"));
     }
     post_as(&op, &gateway, &headers, &body).await
 }
@@ -398,7 +398,7 @@ mod tests {
             .collect();
         assert!(served.len() > 10, "{served:?}");
         for path in served {
-            assert!(described.contains(&path), "{path} is served and not described");
+            assert!(described.contains(&path), "{path} is served but not described");
         }
     }
 
@@ -414,7 +414,7 @@ mod tests {
             "{\"op\":\"x\",\"filter\":{\"account_id\":\"7\",\"limit\":\"5\",\"reversed\":true,\"debits\":true,\
              \"credits\":true}}"
         );
-        assert!(fen_json::parse(&filter_command("x", "\"", "a=\"&b")).is_ok(), "whatever is asked, it is JSON");
+        assert!(fen_json::parse(&filter_command("x", "\"", "a=\"&b")).is_ok(), "any query string yields valid JSON");
     }
 
     #[test]

@@ -46,12 +46,12 @@ pub(super) fn add_staleness(context: &NodeContext, response: &mut Response) {
 /// Adds the Prometheus gauges for standby lag and fencing.
 pub(super) fn add_metrics(context: &NodeContext, gauges: &mut Gauges) {
     if let Some(standby) = context.standby_status(&context.router.directory()) {
-        let help = "On a standby site: how long ago that was done which it has not followed yet";
+        let help = "On a standby site: age of the oldest change that has not been replicated yet";
         let site = label("site", &standby.site);
         gauges.put_labelled("fen_standby_behind_seconds", help, site, seconds(standby.behind_ms));
     }
     if context.router.fence().is_some() {
-        gauges.put_single("fen_site_fenced", "1 where another site takes this one's place", 1);
+        gauges.put_single("fen_site_fenced", "1 if this site is fenced because another site has taken over", 1);
     }
 }
 
@@ -72,10 +72,10 @@ impl Gateway {
         }
         let standby = directory.standby.as_ref();
         let standby = standby.ok_or_else(|| {
-            Status::invalid_argument("this site is no standby: there is nothing to take over")
+            Status::invalid_argument("this site is not a standby, so it cannot be promoted")
         })?;
         if standby.site != request.site {
-            let reason = format!("this is site {}, not {}: nothing was done", standby.site, request.site);
+            let reason = format!("this is site {}, not {}: nothing was changed", standby.site, request.site);
             return Err(Status::invalid_argument(reason));
         }
         let requested_by = Caller::current().and_then(|caller| caller.principal.clone());
@@ -87,10 +87,10 @@ impl Gateway {
         let awaits_approval = directory.standby.as_ref().is_some_and(|standby| !standby.is_promoted(accept_data_loss));
         if awaits_approval && directory.access.mode() == Mode::Closed {
             return Err(Status::permission_denied(
-                "it waits for a second person: they give the same command within an hour",
+                "awaiting approval: a second operator must run the same command within an hour",
             ));
         }
-        self.record_operator_action(&format!("site {} takes over", request.site));
+        self.record_operator_action(&format!("site {} promoted", request.site));
         Ok(())
     }
 
@@ -99,12 +99,12 @@ impl Gateway {
         let cluster_id = self.context.cluster_id();
         let is_own = u128::from_str_radix(&request.cluster, 16).ok() == u128::from_str_radix(cluster_id, 16).ok();
         if !is_own {
-            let reason = format!("this is cluster {cluster_id}, not {}: nothing was done", request.cluster);
+            let reason = format!("this is cluster {cluster_id}, not {}: nothing was changed", request.cluster);
             return Err(Status::invalid_argument(reason));
         }
         let fence = SiteFence { site: request.site, term: request.term };
         self.change_site(SiteChange::Fence(fence), call).await.map_err(status)?;
-        self.record_operator_action("this site is shut out: it serves nobody any more");
+        self.record_operator_action("site fenced: it no longer serves clients");
         Ok(())
     }
 
@@ -115,7 +115,7 @@ impl Gateway {
         call: &Call,
     ) -> Result<wire::LostReply, ServeError> {
         if self.context.router.fence().is_none() {
-            let reason = "this site serves its customers: nothing was lost with it (fen cluster fence)";
+            let reason = "this site is not fenced, so no changes were lost with it (see fen cluster fence)";
             return Err(ServeError::Rejected(reason.to_owned()));
         }
         let request = wire::FeedRequest { from: request.from, ..wire::FeedRequest::default() };

@@ -30,13 +30,13 @@ impl Gateway {
         let events = records.len() / RECORD_BYTES;
         if records.len() != events * RECORD_BYTES {
             return Err(ServeError::Rejected(format!(
-                "{} bytes are not a whole number of records",
+                "{} bytes is not a multiple of the record size",
                 records.len()
             )));
         }
         if events > EVENTS_MAX {
             return Err(ServeError::Rejected(format!(
-                "{events} events; the most in one call are {EVENTS_MAX}"
+                "{events} events exceed the maximum of {EVENTS_MAX} per call"
             )));
         }
         batch_split::reject_clearing_accounts(kind_number, &records).map_err(ServeError::Rejected)?;

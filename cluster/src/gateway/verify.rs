@@ -50,7 +50,7 @@ impl Gateway {
         let until = call.deadline.checked_sub(COMPARISON_RESERVE).unwrap_or(call.deadline);
         let recalculated = join_all(replicas.map(|replica| self.recalculate_history(replica, until))).await;
         if recalculated.contains(&false) {
-            return Err(ServeError::Unavailable("members are adding up their history".to_owned()));
+            return Err(ServeError::Unavailable("replicas are still recalculating their history".to_owned()));
         }
         let mut reply = wire::VerifyReply {
             passed_over: directory.passed_over.iter().map(skipped_command_message).collect(),
@@ -104,7 +104,7 @@ impl Gateway {
                 let key = message.file.as_ref().and_then(|file| file.key);
                 match batches::entry(message) {
                     Some(entry) => errors.extend(entry.fault(records::wide(key))),
-                    None => errors.push("a payment file of the registry cannot be read".to_owned()),
+                    None => errors.push("cannot decode a payment file in the registry".to_owned()),
                 }
                 after = key;
             }
@@ -120,7 +120,7 @@ impl Gateway {
                 let name = message.name.clone();
                 match batches::instruction(message) {
                     Some(instruction) => errors.extend(instruction.fault(&name)),
-                    None => errors.push(format!("standing instruction '{name}' cannot be read")),
+                    None => errors.push(format!("cannot decode standing instruction '{name}'")),
                 }
             }
         }
@@ -190,7 +190,7 @@ impl Gateway {
                     });
                 audit
                     .map(|audit| wire::MemberAudit { group: group.0, node: *node, ..audit })
-                    .map_err(|error| format!("shard {}: node {node} does not answer: {error}", group.0))
+                    .map_err(|error| format!("shard {}: node {node} is not responding: {error}", group.0))
             });
             let (mut replicas, mut errors) = (Vec::new(), Vec::new());
             for response in join_all(requests).await {
@@ -236,20 +236,21 @@ fn differences(group: GroupId, replicas: &[wire::MemberAudit], is_idle: bool) ->
         for other in &replicas[position + 1..] {
             if one.commands == other.commands && one.digest != other.digest {
                 errors.push(format!(
-                    "shard {}: nodes {} and {} have taken the same {} commands and have different books",
+                    "shard {}: nodes {} and {} have applied the same {} commands but have different books",
                     group.0, one.node, other.node, one.commands
                 ));
             }
             if one.commands != other.commands && is_idle {
                 errors.push(format!(
-                    "shard {}: these members differ: node {} has taken {} commands, node {} has taken {}, and nothing comes in. If one \
-                     of them has just started, ask again; `fen cluster status` says what it lacks",
+                    "shard {}: replicas differ although the shard is idle: node {} has applied {} \
+                     commands, node {} has applied {}. If one of them has just started, retry; `fen \
+                     cluster status` shows its lag",
                     group.0, one.node, one.commands, other.node, other.commands
                 ));
             } else if one.commands != other.commands {
                 errors.push(format!(
-                    "shard {}: nodes {} and {} could not be compared, {} and {} commands: ask again when fewer \
-                     payments come in",
+                    "shard {}: nodes {} and {} could not be compared, at {} and {} commands: retry \
+                     under lower load",
                     group.0, one.node, other.node, one.commands, other.commands
                 ));
             }

@@ -222,7 +222,7 @@ fn now_ms() -> u64 {
 }
 
 /// Converts a rejection into the error that the gateway returns.
-#[allow(clippy::needless_pass_by_value, reason = "as `map_err` hands it over")]
+#[allow(clippy::needless_pass_by_value, reason = "`map_err` passes it by value")]
 pub(crate) fn forbidden(rejection: impl ToString) -> ServeError {
     ServeError::Forbidden(rejection.to_string())
 }

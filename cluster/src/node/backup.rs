@@ -60,7 +60,7 @@ pub enum BackupError {
         source: io::Error,
     },
     /// A backup file differs from what was written.
-    #[error("{0} is damaged: its bytes are not those of its name")]
+    #[error("{0} is corrupt: its contents do not match the hash in its name")]
     Corrupt(String),
     /// The request cannot be carried out. The message gives the remedy.
     #[error("{0}")]
@@ -166,7 +166,7 @@ impl BackupDirectory {
         let keys = self
             .keys
             .as_ref()
-            .ok_or_else(|| rejected("it is encrypted: name the key with --key".to_owned()))?;
+            .ok_or_else(|| rejected("the file is encrypted: specify the key with --key".to_owned()))?;
         keys.open(&Self::name(path), bytes).map_err(rejected)
     }
 
@@ -204,10 +204,10 @@ impl BackupDirectory {
             return Ok(());
         }
         let reason = match &self.keys {
-            None => "its backups are encrypted: name the key with --key",
+            None => "its backups are encrypted: specify the key with --key",
             Some(_) if self.read(&path).is_err() => {
-                "its backups are encrypted with another key: put the new key into the file as its first line and leave the old one below, or \
-                 name another folder"
+                "its backups are encrypted with a different key: put the new key on the first line \
+                 of the key file and keep the old one below it, or specify another directory"
             }
             Some(_) => return Ok(()),
         };
@@ -291,7 +291,7 @@ impl BackupDirectory {
         let manifest: Manifest = serde_json::from_slice(&text)
             .map_err(|error| BackupError::Rejected(format!("{}: {error}", path.display())))?;
         if manifest.version > VERSION {
-            let reason = format!("{name} has version {}; this release knows {VERSION}", manifest.version);
+            let reason = format!("{name} has version {}; this release supports up to {VERSION}", manifest.version);
             return Err(BackupError::Rejected(reason));
         }
         Ok(manifest)

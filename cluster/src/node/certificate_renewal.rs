@@ -34,14 +34,14 @@ pub(crate) async fn watch(
         match reload.await {
             Ok(Ok(is_new)) => {
                 if is_new {
-                    tracing::info!("certificates were read again: what has changed is in force");
+                    tracing::info!("certificates reloaded; the changes are now in effect");
                 }
                 last_warning.clear();
             }
             Ok(Err(error)) => {
                 let reason = error.to_string();
                 if reason != last_warning {
-                    tracing::warn!(%reason, "changed certificates cannot be used; those of before stay in force");
+                    tracing::warn!(%reason, "the changed certificates are unusable; the previous ones remain in effect");
                     last_warning = reason;
                 }
             }
@@ -60,7 +60,7 @@ fn renew(config: &Config, credentials: &Credentials, revoked: &str) -> Result<bo
     {
         // Peers would reject the node, at the latest after its next restart.
         return Err(
-            NetError::Rejected(format!("the certificate does not bear this node's name, {own_name}")).into()
+            NetError::Rejected(format!("the certificate was not issued for this node's name, {own_name}")).into()
         );
     }
     match pem {
@@ -78,6 +78,7 @@ fn renew(config: &Config, credentials: &Credentials, revoked: &str) -> Result<bo
 fn warn_if_ca_key_present(config: &Config) {
     let key = config.security.authority.as_ref().map(|ca_path| ca_path.with_extension("key"));
     if let Some(key) = key.filter(|key| !config.peer_address.ip().is_loopback() && key.exists()) {
-        tracing::warn!(key = %key.display(), "the authority's key lies on this node: keep it where no node runs, and delete it here");
+        tracing::warn!(key = %key.display(), "the CA private key is stored on this node: move it to a machine that runs no node, and \
+             delete it here");
     }
 }

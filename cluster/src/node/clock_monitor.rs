@@ -55,10 +55,11 @@ pub(crate) async fn watch(router: Router) {
             if is_skewed {
                 tracing::error!(
                     ahead_ms,
-                    "this node's clock is far from most others': it leads nothing until that is set right"
+                    "this node's clock differs significantly from most peers: it will not lead any \
+                     group until the clock is corrected"
                 );
             } else {
-                tracing::info!(ahead_ms, "this node's clock agrees with the others' again: it may lead");
+                tracing::info!(ahead_ms, "this node's clock agrees with its peers again: it may lead");
             }
             was_skewed = is_skewed;
         }
@@ -87,7 +88,7 @@ async fn step_down_if_skewed<M: StateMachine>(
                 group = group.id().0,
                 to = to.0,
                 handed_over = transferred,
-                "another member is asked to lead, for this node's clock is off"
+                "clock skew on this node: transferring leadership to another replica"
             );
         }
     }

@@ -189,10 +189,10 @@ mod tests {
     #[tokio::test]
     async fn node_contradicted_by_majority_is_skewed() {
         assert!(skewed_with(&[(2, -HOUR_MS), (3, -HOUR_MS)], 3));
-        assert!(!skewed_with(&[(2, HOUR_MS), (3, 4)], 3), "another one is off");
-        assert!(!skewed_with(&[(2, HOUR_MS)], 2), "two alone cannot tell");
-        assert!(!skewed_with(&[(2, HOUR_MS), (3, -HOUR_MS)], 3), "the middle one leads");
-        assert!(!skewed_with(&[(2, -HOUR_MS), (3, -HOUR_MS)], 5), "two of five are no majority");
+        assert!(!skewed_with(&[(2, HOUR_MS), (3, 4)], 3), "a different node is skewed");
+        assert!(!skewed_with(&[(2, HOUR_MS)], 2), "two nodes alone cannot decide");
+        assert!(!skewed_with(&[(2, HOUR_MS), (3, -HOUR_MS)], 3), "the median node may lead");
+        assert!(!skewed_with(&[(2, -HOUR_MS), (3, -HOUR_MS)], 5), "two of five are not a majority");
         assert!(!skewed_with(&[(2, 400), (3, 400)], 3));
         assert_eq!(clocks(&[(2, -HOUR_MS), (3, -HOUR_MS + 6)]).ahead_ms(), HOUR_MS - 6);
         assert_eq!(clocks(&[(2, 3), (3, -HOUR_MS)]).ahead_ms(), 0);
@@ -204,10 +204,10 @@ mod tests {
         let clocks = Clocks::new(manual_clock.clone());
         tokio::time::advance(Duration::from_secs(2)).await;
         manual_clock.0.store(3_600 * SECOND, Ordering::SeqCst);
-        assert_eq!(clocks.now(), 3 * SECOND, "time goes on from where it was");
+        assert_eq!(clocks.now(), 3 * SECOND, "time advances from its previous value");
         clocks.accept_system_time();
         assert_eq!(clocks.now(), 3_600 * SECOND);
         manual_clock.0.store(SECOND, Ordering::SeqCst);
-        assert_eq!(clocks.now(), SECOND, "the books themselves never go back");
+        assert_eq!(clocks.now(), SECOND, "the ledger itself keeps time monotonic");
     }
 }

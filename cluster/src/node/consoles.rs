@@ -42,7 +42,7 @@ enum ConsoleRequest {
 pub(crate) type ClusterAuditLines = (Vec<AuditEntry>, Vec<(u64, String)>);
 
 fn malformed(error: &dyn std::fmt::Display) -> ServeError {
-    ServeError::Unavailable(format!("a console's question or answer: {error}"))
+    ServeError::Unavailable(format!("malformed console request or response: {error}"))
 }
 
 fn encode_json(response: &impl Serialize) -> Result<Bytes, ServeError> {
@@ -131,7 +131,7 @@ impl Router {
             serde_json::from_slice(request).map_err(|error| ServeError::Rejected(error.to_string()))?;
         let context = self.recent().context();
         let context =
-            context.ok_or_else(|| ServeError::Unavailable("the node has only just started".to_owned()))?;
+            context.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
         match request {
             ConsoleRequest::Login(hash) => encode_json(&context.logins.lookup(&hash)),
             ConsoleRequest::Learn(login) => encode_json(&context.logins.apply_replicated(&login)),
@@ -153,7 +153,7 @@ impl Router {
         let others = directory.nodes.iter().filter(|(node, _)| **node != self.node().0);
         let requests = others.map(|(node, entry)| async move {
             let pending = self.request_directory_node(NodeId(*node), &entry.peer_address, self.encode_request(request));
-            let timed_out = |_elapsed| Err(ServeError::Unavailable("no answer in time".to_owned()));
+            let timed_out = |_elapsed| Err(ServeError::Unavailable("timed out".to_owned()));
             let response = tokio::time::timeout(PEER_TIMEOUT, pending).await.unwrap_or_else(timed_out);
             let decode = |response: Bytes| serde_json::from_slice(&response).map_err(|error| malformed(&error));
             (*node, response.and_then(decode))

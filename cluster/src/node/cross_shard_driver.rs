@@ -170,7 +170,7 @@ impl Driver {
 
     fn request_rescan(&self, step: TransferStep, error: &ServeError) {
         self.needs_rescan.store(true, Ordering::Relaxed);
-        tracing::debug!(source = self.source, target = step.to.0, fault = %error, "a step between shards is left to others");
+        tracing::debug!(source = self.source, target = step.to.0, fault = %error, "cross-shard step failed; it will be retried");
     }
 
     /// Retries a command on a shard until it responds, as long as this node is leader and the payees have not
@@ -186,13 +186,13 @@ impl Driver {
             let result = self.router.request(group, &request, Instant::now() + ATTEMPT_TIMEOUT).await;
             let error = match result {
                 Ok(response) if response.bytes.is_empty() && command_kind != kind::ENDED => {
-                    ServeError::Unavailable("it was passed over".to_owned())
+                    ServeError::Unavailable("the command was skipped".to_owned())
                 }
                 Ok(response) => return Ok(Some(response.bytes)),
                 Err(error) => error,
             };
             if matches!(error, ServeError::Rejected(_)) {
-                tracing::error!(source = self.source, target = group.0, fault = %error, "a step between shards is refused");
+                tracing::error!(source = self.source, target = group.0, fault = %error, "cross-shard step rejected");
             }
             let has_moved = error == ServeError::Busy && !Arc::ptr_eq(&directory, &self.router.directory());
             if has_moved || !self.is_leader() {
@@ -241,7 +241,7 @@ impl Driver {
         }
         let decisions = steps::copy::<LegDecision>(&decisions).unwrap_or_default();
         if !decisions.iter().map(|decision| decision.id).eq(requested.iter().map(|transfer| transfer.id)) {
-            return Err(ServeError::Unavailable("the target's verdicts cannot be read".to_owned()));
+            return Err(ServeError::Unavailable("cannot decode the target shard's decisions".to_owned()));
         }
         // Record the decisions in the background, so that the next batch need not wait.
         let driver = self.clone();
@@ -251,7 +251,7 @@ impl Driver {
                     for decision in failing.into_iter().filter_map(|index| decisions.get(index)) {
                         tracing::error!(
                             transfer = decision.id.get(),
-                            "what the payee's shard says cannot be noted; the payment stays open"
+                            "cannot record the decision of the payee's shard; the payment stays open"
                         );
                     }
                 }
@@ -274,11 +274,11 @@ impl Driver {
         for transfer in &aborted {
             tracing::error!(
                 transfer = transfer.id.get(),
-                "a payment fails at its payee's shard; it is given up"
+                "payment fails on the payee's shard; aborting it"
             );
             let leg = steps::encode_step(step.pair, std::slice::from_ref(transfer));
             let response = self.submit_with_retry(step.to, kind::ABANDON, leg).await?;
-            let fails = || ServeError::Unavailable("a payment cannot even be given up".to_owned());
+            let fails = || ServeError::Unavailable("aborting the payment also failed".to_owned());
             decisions.extend_from_slice(&response.ok_or_else(fails)?);
         }
         requested.retain(|transfer| aborted.iter().all(|other| other.id != transfer.id));
@@ -304,7 +304,7 @@ impl Driver {
                     tracing::error!(
                         transfer = leg_end.id.get(),
                         refused = ?rejected,
-                        "a leg cannot be ended; its money stays in clearing"
+                        "cannot post or void a cross-shard leg; its funds remain in the clearing account"
                     );
                 }
             }

@@ -171,10 +171,10 @@ impl Router {
     pub(crate) async fn serve_customers(&self, encoded: Bytes) -> Result<Bytes, ServeError> {
         let request = CustomerSyncRequest::decode(encoded);
         let request =
-            request.ok_or_else(|| ServeError::Rejected("an unknown question about customers".to_owned()))?;
+            request.ok_or_else(|| ServeError::Rejected("unknown customer file request".to_owned()))?;
         let context = self.recent().context();
         let context =
-            context.ok_or_else(|| ServeError::Unavailable("the node has only just started".to_owned()))?;
+            context.ok_or_else(|| ServeError::Unavailable("the node is still starting".to_owned()))?;
         context.with_customer_store(move |store| handle_request(store, &request)).await
     }
 
@@ -199,7 +199,7 @@ pub(crate) async fn catch_up(context: Arc<NodeContext>) {
         let directory = context.router.directory();
         for (node, entry) in directory.nodes.iter().filter(|(node, _)| **node != context.node.0) {
             if let Err(error) = sync_with_peer(&context, (NodeId(*node), &entry.peer_address)).await {
-                tracing::debug!(peer = node, fault = %error, "the customer file is compared with a peer's later");
+                tracing::debug!(peer = node, fault = %error, "customer file sync with a peer failed; will retry");
             }
         }
     }

@@ -53,7 +53,7 @@ pub(crate) async fn watch(context: Arc<NodeContext>) {
             match router.change(&change, Instant::now() + REPORT_TIMEOUT).await {
                 Ok(()) => drop(reported.insert(group, failed)),
                 Err(error) => {
-                    tracing::warn!(group, fault = %error, "the directory cannot be told at which command a shard has stopped");
+                    tracing::warn!(group, fault = %error, "cannot report to the cluster directory the command on which a shard halted");
                     all_reported = false;
                 }
             }

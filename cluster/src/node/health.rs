@@ -80,7 +80,7 @@ impl Health {
         match written {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(ServeError::Unavailable(format!("{BACKUP_FILE}: {error}"))),
-            Err(_stopping) => Err(ServeError::Unavailable("the node stops".to_owned())),
+            Err(_stopping) => Err(ServeError::Unavailable("the node is shutting down".to_owned())),
         }
     }
 }
@@ -124,7 +124,7 @@ impl NodeContext {
                         || self.router.directory().nodes.contains_key(node)
                         || *reason == fen_net::data_dir_mismatch_message(self.node)
                 })
-                .map(|(node, reason)| format!("node {node} refuses it: {reason}"))
+                .map(|(node, reason)| format!("rejected by node {node}: {reason}"))
                 .chain(
                     self.stopped()
                         .into_iter()
@@ -143,9 +143,10 @@ impl NodeContext {
     /// not bootstrap a second cluster.
     pub(crate) fn uninitialised_reason(&self) -> String {
         match self.router.rejections_by_peers().into_iter().next() {
-            Some((peer, reason)) => format!("node {peer} refuses this node: {reason}"),
-            None => "this node knows of no cluster. If it was a member, its folder is lost or not mounted: start its peers, they say what to \
-                     do. Only a cluster that has never run is founded: fen cluster init"
+            Some((peer, reason)) => format!("node {peer} rejects this node: {reason}"),
+            None => "this node does not belong to any cluster. If it used to, its data directory is lost or \
+                 not mounted: start its peers, which will report what to do. Initialise only a cluster \
+                 that has never run: fen cluster init"
                 .to_owned(),
         }
     }

@@ -80,7 +80,8 @@ impl Identity {
             Ok(()) => {}
             Err(error) if error.kind() == io::ErrorKind::StorageFull => {
                 tracing::warn!(
-                    "the disk is full: this start is not counted, and an older copy of the disk would not be noticed"
+                    "the disk is full: this start is not recorded, so a stale copy of the disk would \
+                     go undetected"
                 );
                 identity.start_number = 0;
             }
@@ -103,7 +104,7 @@ impl Identity {
 }
 
 fn corrupt() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("{FILE} is damaged"))
+    io::Error::new(io::ErrorKind::InvalidData, format!("{FILE} is corrupt"))
 }
 
 fn read_folder_id(file: &dyn File) -> io::Result<u64> {
@@ -233,6 +234,6 @@ mod tests {
         disk.set_capacity(None);
         assert_eq!(Identity::open(&disk).unwrap().start_number, 1);
         disk.set_capacity(Some(disk.used_bytes()));
-        assert_eq!(Identity::open(&disk).unwrap().start_number, 2, "it has its room");
+        assert_eq!(Identity::open(&disk).unwrap().start_number, 2, "the pages are already allocated");
     }
 }

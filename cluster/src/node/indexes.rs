@@ -20,7 +20,7 @@ pub(crate) async fn maintain_indexes(router: Router, proposer: Proposer) {
         let (serving, served) = (router.clone(), proposer.clone());
         if let Ok(broken) = proposer.feed_indexes(index.clone(), move || serving.serves(&served)).await {
             if let Some(error) = broken.as_ref().filter(|_| broken != last_reported) {
-                tracing::warn!(shard = shard.0, fault = %error, "a secondary index");
+                tracing::warn!(shard = shard.0, fault = %error, "a secondary index is broken");
             }
             last_reported = broken;
         }

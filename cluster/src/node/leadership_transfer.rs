@@ -37,7 +37,7 @@ async fn transfer_leadership<M: StateMachine>(group: &ReplicationGroup<M>) {
     let Some(to) = leader_candidates(&group.status()).first().copied() else { return };
     let deadline = Instant::now() + TRANSFER_TIMEOUT;
     if let Err(error) = group.transfer_leadership(to).await {
-        tracing::warn!(group = group.id().0, to = to.0, fault = %error, "another member could not be asked to lead");
+        tracing::warn!(group = group.id().0, to = to.0, fault = %error, "leadership transfer could not be started");
         return;
     }
     group.set_election_enabled(false);
@@ -48,6 +48,6 @@ async fn transfer_leadership<M: StateMachine>(group: &ReplicationGroup<M>) {
         group = group.id().0,
         to = to.0,
         is_done = !group.status().is_leader,
-        "leadership was handed over"
+        "leadership transferred"
     );
 }

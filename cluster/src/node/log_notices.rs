@@ -26,13 +26,13 @@ pub(crate) async fn watch(router: Router) {
         for node in router.directory().nodes.keys().filter(|node| **node != router.node().0) {
             match (router.last_error(NodeId(*node)), unreachable.get(node)) {
                 (Some(reason), before) if before != Some(&reason) => {
-                    tracing::warn!(peer = node, %reason, "a peer cannot be reached");
-                    router.recent().record(EventKind::Peer, format!("node {node} cannot be reached: {reason}"));
+                    tracing::warn!(peer = node, %reason, "peer is unreachable");
+                    router.recent().record(EventKind::Peer, format!("node {node} is unreachable: {reason}"));
                     unreachable.insert(*node, reason);
                 }
                 (None, Some(_)) => {
-                    tracing::info!(peer = node, "a peer is back");
-                    router.recent().record(EventKind::Peer, format!("node {node} is back"));
+                    tracing::info!(peer = node, "peer is reachable again");
+                    router.recent().record(EventKind::Peer, format!("node {node} is reachable again"));
                     unreachable.remove(node);
                 }
                 (Some(_) | None, _) => {}
@@ -53,11 +53,11 @@ fn report_leader(
         return;
     }
     let (name, term) = (name(group.0), status.term);
-    let leader_text = status.leader.map_or("nobody leads".to_owned(), |leader| format!("node {} leads", leader.0));
+    let leader_text = status.leader.map_or("no leader".to_owned(), |leader| format!("leader is node {}", leader.0));
     router.recent().record(EventKind::Leader, format!("{name}: {leader_text}, term {term}"));
     if let Some(leader) = status.leader {
-        tracing::info!(group = group.0, leader = leader.0, term = status.term, "a group has a new leader");
+        tracing::info!(group = group.0, leader = leader.0, term = status.term, "group has a new leader");
     } else {
-        tracing::warn!(group = group.0, term = status.term, "nobody leads a group");
+        tracing::warn!(group = group.0, term = status.term, "group has no leader");
     }
 }

@@ -32,7 +32,8 @@ impl NodeContext {
         let active = u32::from(self.router.directory().behaviour);
         if release_info.behaviour < active {
             return Err(ServeError::Rejected(format!(
-                "node {}: release {} knows version {} at most, the cluster behaves as {active}: install the newer release",
+                "node {}: release {} supports behaviour version {} at most, but the cluster uses \
+                 {active}: install the newer release",
                 node.id, release_info.release, release_info.behaviour
             )));
         }
@@ -55,8 +56,8 @@ impl NodeContext {
             return Ok(());
         }
         Err(ServeError::Rejected(format!(
-            "this needs version {LEAVING_SINCE} in force, and {active} is: install the newer release on all nodes, then fen \
-             cluster upgrade"
+            "this requires behaviour version {LEAVING_SINCE}, but {active} is active: install the \
+             newer release on all nodes, then run fen cluster upgrade"
         )))
     }
 
@@ -73,7 +74,7 @@ impl NodeContext {
             && at_old.start != at_new.start
         {
             return Err(ServeError::Rejected(format!(
-                "{id} runs twice: it answers at {} and at {}. Stop the one that is a copy, then ask again",
+                "{id} is running twice, at {} and at {}. Stop the copy, then retry",
                 known.peer_address, node.peer_address
             )));
         }
@@ -83,8 +84,9 @@ impl NodeContext {
     fn unreachable_message(&self, node: NodeId, address: &str, error: &ServeError) -> String {
         let reason = self.router.last_error(node).unwrap_or_else(|| error.to_string());
         format!(
-            "{node} does not answer at {address}: {reason}. Nothing was changed: start it with its configuration (fen start --config \
-             FILE), see that cluster id, node id, address and certificate in it are right, and ask again"
+            "{node} does not answer at {address}: {reason}. Nothing was changed: start the node (fen \
+             start --config FILE), check the cluster id, node id, address and certificate in its \
+             configuration, and retry"
         )
     }
 }

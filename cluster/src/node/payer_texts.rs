@@ -144,11 +144,11 @@ impl TextStore {
         let key = records::wide(chunk.key);
         let end = chunk.offset + chunk.content.len() as u64;
         if key == 0 || chunk.content.is_empty() || chunk.content.len() > CHUNK_BYTES_MAX || end > chunk.size {
-            return Err(invalid_input("a piece of texts has a key, and 1 to 262144 bytes within their size"));
+            return Err(invalid_input("a text chunk needs a key and 1 to 262144 bytes within the total size"));
         }
         self.disk.create_dir(Path::new(DIRECTORY))?;
         if optional(self.disk.open(&path(key, ERASED)))?.is_some() {
-            return Err(invalid_input("what payers wrote in this file was erased"));
+            return Err(invalid_input("the payer texts of this file were erased"));
         }
         let upload_path = path(key, UPLOADING);
         let existing = optional(self.disk.open(&upload_path))?;
@@ -164,7 +164,7 @@ impl TextStore {
             None => self.disk.create(&upload_path)?,
         };
         if chunk.offset > file.size()? {
-            return Err(invalid_input("a piece of texts is missing before this one: begin with the first"));
+            return Err(invalid_input("an earlier text chunk is missing: restart from the first chunk"));
         }
         file.write_at(&chunk.content, chunk.offset)?;
         if end < chunk.size {
@@ -247,7 +247,7 @@ impl TextStore {
         let size = file.as_ref().map(|file| file.size()).transpose()?;
         let is_within = offset.checked_add(length).is_some_and(|end| size.is_none_or(|size| end <= size));
         if !is_within || length > CHUNK_BYTES_MAX as u64 * 4 {
-            return Err(invalid_input("there is no such part of the texts"));
+            return Err(invalid_input("invalid range of the texts"));
         }
         self.write_tombstone(key, &tombstone_extension(offset, length))?;
         let Some(file) = file else { return Ok(()) };
@@ -270,7 +270,7 @@ impl Router {
     pub(crate) async fn serve_texts(&self, request: TextsRequest) -> Result<Bytes, ServeError> {
         match self.texts.get() {
             Some(store) => store.serve(request).await,
-            None => Err(ServeError::Unavailable("the node has only just started".to_owned())),
+            None => Err(ServeError::Unavailable("the node is still starting".to_owned())),
         }
     }
 
@@ -284,7 +284,7 @@ impl Router {
         let requests = directory.nodes.iter().map(|(id, entry)| async move {
             let node = NodeId(*id);
             let response = self.request_texts(node, &entry.peer_address, request);
-            let timed_out = |_elapsed| Err(ServeError::Unavailable("no answer in time".to_owned()));
+            let timed_out = |_elapsed| Err(ServeError::Unavailable("request timed out".to_owned()));
             (node, tokio::time::timeout_at(deadline, response).await.unwrap_or_else(timed_out))
         });
         join_all(requests).await
@@ -362,9 +362,9 @@ mod tests {
                 .read(&wire::TextsQuery { key: records::halves(7), offset, length, of_loans: false })
                 .unwrap()
         };
-        assert!(store.write_chunk(&chunk(4, b"Li", 6)).is_err(), "the first piece is missing");
+        assert!(store.write_chunk(&chunk(4, b"Li", 6)).is_err(), "the first chunk is missing");
         store.write_chunk(&chunk(0, b"Anna", 6)).unwrap();
-        assert_eq!(read(0, 9).size, 0, "it is not whole");
+        assert_eq!(read(0, 9).size, 0, "the upload is incomplete");
         for _again in 0..2 {
             store.write_chunk(&chunk(4, b"Li", 6)).unwrap();
         }

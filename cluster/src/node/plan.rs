@@ -17,6 +17,6 @@ impl Plan {
         if self.compared.as_ref().is_some_and(|compared| Arc::ptr_eq(compared, directory)) {
             return self.steps.clone();
         }
-        vec!["the last change is being taken up".to_owned()]
+        vec!["the latest change is being planned".to_owned()]
     }
 }

@@ -127,7 +127,7 @@ impl Round<'_> {
 
     async fn change(&mut self, change: &DirectoryChange) {
         if let Err(error) = self.router.change(change, Instant::now() + STEP_TIMEOUT).await {
-            self.steps.push(format!("the directory cannot be changed at the moment: {error}"));
+            self.steps.push(format!("cannot change the cluster directory at the moment: {error}"));
         }
     }
 
@@ -218,7 +218,7 @@ impl Round<'_> {
         match self.call(GroupId(reconcile_group), &request).await {
             Ok(_done) => self.change(&DirectoryChange::Behaves { group: reconcile_group, version }).await,
             Err(error) => {
-                self.steps.push(format!("shard {reconcile_group}: version {version} comes into force: {error}"));
+                self.steps.push(format!("shard {reconcile_group}: activating version {version}: {error}"));
             }
         }
     }
@@ -230,10 +230,10 @@ impl Round<'_> {
             return;
         }
         while let Some(update) = self.directory.access.update(since) {
-            let body = Bytes::from(serde_json::to_vec(&update).expect("grants are plain data"));
+            let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
             let request = PeerRequest::Submit(PackedCommand { kind: steps::kind::GRANTS, body });
             if let Err(error) = self.call(GroupId(reconcile_group), &request).await {
-                self.steps.push(format!("shard {reconcile_group}: it has yet to hear of the newest grants: {error}"));
+                self.steps.push(format!("shard {reconcile_group}: the latest grants are not applied yet: {error}"));
                 return;
             }
             since = update.version;
@@ -246,7 +246,7 @@ impl Round<'_> {
     async fn register_products(&mut self, shard: &ShardEntry) {
         for (index, product) in self.directory.products.iter().enumerate().skip(shard.shelved) {
             let Ok(command) = HEXLOWER.decode(product.command.as_bytes()) else {
-                self.steps.push(format!("product {}: it cannot be read", product.id));
+                self.steps.push(format!("product {}: malformed definition", product.id));
                 return;
             };
             match self.submit_loan_command(GroupId(shard.group), command).await {
@@ -289,14 +289,14 @@ impl Round<'_> {
             if last_date != date {
                 self.stalls.insert(shard.group, (date, now));
             }
-            self.steps.push(format!("shard {}: its day-end is under way", shard.group));
+            self.steps.push(format!("shard {}: day-end is in progress", shard.group));
             return;
         }
         let through = BusinessDate::new(through);
         let command = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
         let description = match self.submit_loan_command(reconcile_group, command).await {
-            Ok(_step) => format!("shard {}: its day-end goes on", shard.group),
-            Err(error) => format!("shard {}: its day-end: {error}", shard.group),
+            Ok(_step) => format!("shard {}: resuming day-end", shard.group),
+            Err(error) => format!("shard {}: day-end: {error}", shard.group),
         };
         self.steps.push(description);
     }

@@ -68,11 +68,11 @@ pub(crate) async fn scrub(router: Router, proposer: Proposer) {
             next = 0;
             let for_thread = journal.clone();
             if let Ok(Err(error)) = executor.run_blocking(move || for_thread.repair_index()).await {
-                tracing::error!(group = group.0, fault = %error, "the index cannot be repaired");
+                tracing::error!(group = group.0, fault = %error, "index repair failed");
             }
         }
         for error in journal.take_repaired() {
-            tracing::warn!(group = group.0, fault = %error, "the index is repaired");
+            tracing::warn!(group = group.0, fault = %error, "index repaired");
             count_corruption("index", "found");
             count_corruption("index", "mended");
         }
@@ -131,7 +131,7 @@ async fn try_repair_segment(
     journal: &Arc<Journal>,
     (number, error): (u32, &JournalError),
 ) -> bool {
-    tracing::error!(group = group.0, segment = number, fault = %error, "a segment is damaged");
+    tracing::error!(group = group.0, segment = number, fault = %error, "corrupt segment detected");
     count_corruption("segment", "found");
     let repaired = repair_segment(node_context, group, journal, number).await;
     match &repaired {
@@ -140,7 +140,7 @@ async fn try_repair_segment(
             count_corruption("segment", "mended");
         }
         Err(error) => {
-            tracing::error!(group = group.0, segment = number, fault = %error, "a segment cannot be repaired");
+            tracing::error!(group = group.0, segment = number, fault = %error, "segment repair failed");
         }
     }
     repaired.is_ok()
@@ -153,7 +153,7 @@ async fn repair_segment(
     journal: &Arc<Journal>,
     number: u32,
 ) -> io::Result<NodeId> {
-    let mut last_error = io_error("no other member holds this shard");
+    let mut last_error = io_error("no other replica holds this shard");
     for replica in other_replicas(router, group) {
         let (hash, bytes) = match fetch_segment(router, group, replica, number).await {
             Ok(fetched) => fetched,
@@ -167,7 +167,7 @@ async fn repair_segment(
             let agreed = journal.segment_hash(number).or_else(|| journal.hash_in_file_name(number));
             // The name of the local file records the hash that the replicas agreed on.
             if agreed.is_some_and(|agreed| agreed != hash) {
-                return Err(io_error("the peer has another segment under this number"));
+                return Err(io_error("the peer's segment with this number has a different hash"));
             }
             journal.install_segment(number, &hash, &bytes).map_err(|error: JournalError| io_error(error))
         };
@@ -185,7 +185,7 @@ async fn fetch_segment(
     replica: NodeId,
     number: u32,
 ) -> Result<(SegmentHash, Vec<u8>), ServeError> {
-    let malformed = || ServeError::Unavailable("a peer's segment cannot be read".to_owned());
+    let malformed = || ServeError::Unavailable("malformed segment from a peer".to_owned());
     let mut segment = Vec::new();
     loop {
         let request = wire::SegmentPieceRequest { number, offset: segment.len() as u64 };
@@ -284,7 +284,7 @@ impl SnapshotFetcher<'_> {
         at_least: u64,
         local: Arc<dyn StateSnapshotContent>,
     ) -> io::Result<(NodeId, Arc<dyn StateSnapshotContent>)> {
-        let mut last_error = io_error("no other member holds this shard");
+        let mut last_error = io_error("no other replica holds this shard");
         for replica in replicas.iter().copied() {
             match self.state_snapshot_of(replica, (source, to), at_least, local.clone()).await {
                 Ok(state_snapshot) => return Ok((replica, state_snapshot)),
@@ -376,7 +376,7 @@ impl<'a> RemoteSnapshot<'a> {
             let chunk_deadline = Instant::now() + CHUNK_TIMEOUT;
             match router.query_replica(replica, group, &ShardQuestion::StateSnapshotPiece(request), chunk_deadline).await {
                 Ok(first) if first.len() > STATE_SNAPSHOT_HEAD_BYTES => break first,
-                Ok(_short) => return Err(ServeError::Unavailable("an empty snapshot".to_owned())),
+                Ok(_short) => return Err(ServeError::Unavailable("the peer sent an empty snapshot".to_owned())),
                 Err(error) if Instant::now() + RETRY_DELAY >= deadline => return Err(error),
                 Err(_not_ready) => tokio::time::sleep(RETRY_DELAY).await,
             }
@@ -402,11 +402,11 @@ impl<'a> RemoteSnapshot<'a> {
         if fetch_chunk.len() <= STATE_SNAPSHOT_HEAD_BYTES
             || fetch_chunk.len() as u64 > STATE_SNAPSHOT_HEAD_BYTES as u64 + bytes
         {
-            return Err(io_error("the peer's piece has another length"));
+            return Err(io_error("the peer's snapshot chunk has an invalid length"));
         }
         let position = (fetch_chunk.get_u64_le(), fetch_chunk.get_u64_le());
         if position != self.position || fetch_chunk.get_u64_le() != self.size {
-            return Err(io_error("the peer lends another snapshot by now"));
+            return Err(io_error("the peer has switched to a different snapshot"));
         }
         Ok(fetch_chunk)
     }

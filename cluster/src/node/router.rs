@@ -166,7 +166,7 @@ impl Router {
         let response = self.request_directory(&PeerRequest::ReadIndex, deadline).await?;
         let group = self
             .directory_group()
-            .ok_or_else(|| ServeError::Unavailable("this node has no directory at the moment".to_owned()))?;
+            .ok_or_else(|| ServeError::Unavailable("the cluster directory is not running on this node".to_owned()))?;
         catch_up(&group, &response, deadline.saturating_duration_since(Instant::now())).await?;
         Ok(self.directory())
     }
@@ -269,7 +269,7 @@ impl Router {
             if Instant::now() + RETRY_DELAY >= deadline {
                 return Err(match error {
                     ServeError::NotLeader(_) => {
-                        ServeError::Unavailable("nobody leads the directory at the moment".to_owned())
+                        ServeError::Unavailable("the cluster directory has no leader".to_owned())
                     }
                     ServeError::Busy
                     | ServeError::DiskFull(_)
@@ -359,7 +359,7 @@ impl Router {
                     return Ok(RoutedResponse { bytes, leader: target });
                 }
                 Ok(Err(error)) => error,
-                Err(_elapsed) => ServeError::Unavailable("no answer in time".to_owned()),
+                Err(_elapsed) => ServeError::Unavailable("the request timed out".to_owned()),
             };
             if matches!(error, ServeError::DiskFull(_)) {
                 disk_full_nodes.insert(target.0);
@@ -387,7 +387,7 @@ impl Router {
             if Instant::now() + delay >= deadline {
                 return Err(match error {
                     ServeError::NotLeader(_) => {
-                        ServeError::Unavailable("nobody leads this shard at the moment".to_owned())
+                        ServeError::Unavailable("the shard has no leader".to_owned())
                     }
                     ServeError::Busy
                     | ServeError::DiskFull(_)
@@ -420,9 +420,9 @@ impl Router {
                     let age = response.get_u64_le();
                     return Ok((response, age));
                 }
-                Ok(Ok(_short)) => ServeError::Unavailable("a peer's answer cannot be read".to_owned()),
+                Ok(Ok(_short)) => ServeError::Unavailable("malformed response from a peer".to_owned()),
                 Ok(Err(error)) => error,
-                Err(_elapsed) => ServeError::Unavailable("no answer in time".to_owned()),
+                Err(_elapsed) => ServeError::Unavailable("the request timed out".to_owned()),
             };
             if matches!(error, ServeError::Busy | ServeError::Rejected(_))
                 || Instant::now() + RETRY_DELAY >= deadline
@@ -474,10 +474,10 @@ impl Router {
         let request = PeerRequest::StaleRead(request.clone());
         let timeout = deadline.saturating_duration_since(Instant::now());
         let pending = self.request_node_within(replica, group, &request, timeout);
-        let timeout_error = |_elapsed| ServeError::Unavailable(format!("{replica}: no answer in time"));
+        let timeout_error = |_elapsed| ServeError::Unavailable(format!("{replica}: the request timed out"));
         let mut response = tokio::time::timeout_at(deadline, pending).await.map_err(timeout_error)??;
         if response.len() < 8 {
-            return Err(ServeError::Unavailable(format!("{replica}: its answer cannot be read")));
+            return Err(ServeError::Unavailable(format!("{replica}: malformed response")));
         }
         response.advance(8);
         Ok(response)

@@ -76,7 +76,7 @@ impl DiskRecords {
                 records.identity.lock().unwrap_or_else(PoisonError::into_inner).write_peers(peers)
             };
             if let Err(error) = executor.run_blocking(write).await.flatten() {
-                tracing::warn!(%error, "the latest starts of peers cannot be written down");
+                tracing::warn!(%error, "failed to persist the latest starts of peers");
             }
         }
     }
@@ -113,7 +113,7 @@ impl DiskHistory for DiskRecords {
         };
         if is_missing {
             return Some(format!(
-                "a later start of it, number {}, of which this disk does not know",
+                "a later start of it, number {}, that is not recorded on this disk",
                 seen.start.number
             ));
         }
@@ -204,7 +204,7 @@ async fn withdraw_when_stale(links: &Links, router: &Router) -> String {
     let mut stale = links.peer_versions().stale_disk();
     let detected = stale.wait_for(Option::is_some).await.map(|reason| reason.clone().unwrap_or_default());
     let Ok(reason) = detected else { return std::future::pending().await };
-    tracing::error!(%reason, "this node takes part in nothing any more");
+    tracing::error!(%reason, "stale disk: this node is leaving all its groups");
     router.close().await;
     notify_peers(links, router).await;
     reason
@@ -245,9 +245,9 @@ mod tests {
                 copy.missing_state(&seen(&second)).unwrap().contains("a later start of it, number 2"),
                 "start {start}"
             );
-            assert_eq!(copy.missing_state(&seen(&first)), None, "who has seen nothing later cannot know");
+            assert_eq!(copy.missing_state(&seen(&first)), None, "a peer that saw no later start cannot detect the copy");
         }
         let other = records(&MemoryDisk::new());
-        assert_eq!(other.missing_state(&seen(&second)), None, "another folder is another matter");
+        assert_eq!(other.missing_state(&seen(&second)), None, "a different data directory is not a stale copy");
     }
 }

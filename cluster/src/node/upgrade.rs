@@ -20,7 +20,8 @@ use tokio::time::Instant;
 pub(crate) fn is_too_old(release: Release, directory: &Directory) -> Option<String> {
     (directory.behaviour > release.behaviour).then(|| {
         format!(
-            "the cluster behaves as version {}, this release knows {} at most: install the newer release",
+            "the cluster is at behaviour version {}, but this release supports at most {}: install \
+             the newer release",
             directory.behaviour, release.behaviour
         )
     })
@@ -49,22 +50,23 @@ impl NodeContext {
         let target = to.map_or(newest, u32::from);
         let outdated = releases.iter().filter(|node| node.behaviour < target).map(|node| {
             if node.fault.is_empty() {
-                format!("node {} (release {}) knows {} at most", node.node, node.release, node.behaviour)
+                format!("node {} (release {}) supports at most version {}", node.node, node.release, node.behaviour)
             } else {
-                format!("node {} does not say what it knows: {}", node.node, node.fault)
+                format!("node {} did not report its version: {}", node.node, node.fault)
             }
         });
         let outdated: Vec<String> = outdated.collect();
         if !outdated.is_empty() {
             return Err(ServeError::Rejected(format!(
-                "version {target} is not known everywhere: {}. Install the newer release there first",
+                "version {target} is not supported by all nodes: {}. Install the newer release on \
+                 them first",
                 outdated.join("; ")
             )));
         }
         let active = u32::from(self.router.directory().behaviour);
         if target < active {
             return Err(ServeError::Rejected(format!(
-                "version {active} is in force, and no earlier one comes back"
+                "version {active} is active and cannot be downgraded"
             )));
         }
         if target == active {

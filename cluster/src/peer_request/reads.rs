@@ -62,16 +62,16 @@ macro_rules! queries {
             fn put_message(&self, bytes: &mut BytesMut) {
                 match self {
                     $(Self::$name $(($asked))? => {
-                        $($asked.encode(bytes).expect("a growing buffer has room");)?
+                        $($asked.encode(bytes).expect("a growable buffer cannot run out of capacity");)?
                     })*
                 }
             }
 
-            #[allow(unused_variables, reason = "some questions have no message")]
+            #[allow(unused_variables, reason = "some queries have no message")]
             fn by_name(name: &str, message: Bytes) -> Result<Self, String> {
                 match name {
                     $(stringify!($name) => Ok(Self::$name $((decode_message::<$message>(message)?))?),)*
-                    _ => Err(format!("a question of unknown name {name}")),
+                    _ => Err(format!("unknown query name {name}")),
                 }
             }
         }
@@ -201,7 +201,7 @@ impl ShardQuestion {
             bytes.put_u64_le(*index);
         } else {
             bytes.put_u8(NAMED_QUERY_TAG);
-            bytes.put_u8(u8::try_from(name.len()).expect("names of questions are short"));
+            bytes.put_u8(u8::try_from(name.len()).expect("query names fit in one length byte"));
             bytes.put_slice(name.as_bytes());
             self.put_message(bytes);
         }
@@ -212,7 +212,7 @@ impl ShardQuestion {
         if tag == NAMED_QUERY_TAG && !bytes.is_empty() {
             let length = usize::from(bytes.get_u8());
             if bytes.len() < length {
-                return Err("a question without its end".to_owned());
+                return Err("truncated query".to_owned());
             }
             let name = bytes.split_to(length);
             return Self::by_name(&String::from_utf8_lossy(&name), bytes);
@@ -221,7 +221,7 @@ impl ShardQuestion {
             return Ok(Self::AuditBehind(u64::from_le_bytes(*index)));
         }
         let name = NUMBERS.iter().find(|(number, _)| *number == tag).map(|(_, name)| name);
-        Self::by_name(name.ok_or_else(|| format!("a question of unknown number {tag}"))?, bytes)
+        Self::by_name(name.ok_or_else(|| format!("unknown query number {tag}"))?, bytes)
     }
 }
 
@@ -249,7 +249,7 @@ mod tests {
             assert_eq!((bytes[0], &bytes[1..]), (number, &message[..]), "{query:?}");
             assert_eq!(ShardQuestion::decode(number, Bytes::from(message)), Ok(query));
         }
-        assert_eq!(NUMBERS.len(), 33, "a new question has no number");
+        assert_eq!(NUMBERS.len(), 33, "new queries must not be given a number");
         let mut bytes = BytesMut::new();
         ShardQuestion::Portfolio.encode(BY_NAME_SINCE, &mut bytes);
         assert_eq!(&bytes[..], b"\x24\x09Portfolio");

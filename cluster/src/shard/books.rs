@@ -49,7 +49,7 @@ use zerocopy::IntoBytes;
 /// The account code of clearing accounts.
 const CLEARING_CODE: Code = Code::new(1);
 const _: () =
-    assert!(Release::CURRENT.behaviour == Behaviour::NEWEST.get(), "nodes know the rules that their books know");
+    assert!(Release::CURRENT.behaviour == Behaviour::NEWEST.get(), "the node and the book must support the same behaviour version");
 const RESOLVES_PENDING: TransferFlags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 /// A shard's ledger. See the module documentation.
@@ -77,7 +77,7 @@ pub struct ShardLedger {
 type SettledTransfer = (Milestone, TransferId, PackedResult);
 
 fn invalid_entry(reason: impl std::fmt::Display) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("log entry: {reason}"))
+    io::Error::new(io::ErrorKind::InvalidData, format!("invalid log entry: {reason}"))
 }
 
 impl ShardLedger {
@@ -126,7 +126,8 @@ impl ShardLedger {
     fn set_behaviour(&mut self, version: u16) -> io::Result<()> {
         if version > self.behaviour_max {
             return Err(io::Error::other(format!(
-                "shard {} behaves as version {version}, this release knows {} at most: install the newer release",
+                "shard {} is at behaviour version {version}, but this release supports at most {}: \
+                 install the newer release",
                 self.number, self.behaviour_max
             )));
         }
@@ -295,7 +296,7 @@ impl ShardLedger {
                 self.resolve_legs(proposed_time_ns, ends)?
             }
             steps::kind::BEHAVE => {
-                let version = <[u8; 2]>::try_from(body).map_err(|_| invalid_entry("a version has two bytes"))?;
+                let version = <[u8; 2]>::try_from(body).map_err(|_| invalid_entry("a behaviour version must be two bytes"))?;
                 self.set_behaviour(u16::from_le_bytes(version))?;
                 Bytes::new()
             }
@@ -310,7 +311,7 @@ impl ShardLedger {
             {
                 self.apply_hiding_cross_shard(proposed_time_ns, number, body)?
             }
-            kind::BEHAVE => return Err(invalid_entry("a shard's rules change by the directory's word only")),
+            kind::BEHAVE => return Err(invalid_entry("only the cluster directory may change a shard's behaviour version")),
             _book => replies::pack(&self.post(proposed_time_ns, &Command::of_log(number, body).map_err(invalid_entry)?)?),
         };
         self.record_usage(counts, number, &response);
@@ -345,7 +346,7 @@ impl ShardLedger {
             | Reply::Loans(_)
             | Reply::Agreements(_)
             | Reply::Batch(_)
-            | Reply::Done => Err(invalid_entry("transfers are answered as transfers")),
+            | Reply::Done => Err(invalid_entry("unexpected reply to a transfer command")),
         }
     }
 
@@ -407,7 +408,7 @@ impl ShardLedger {
             }
             let mut retry_outcomes = self.post_transfers(proposed_time_ns, &retries)?.into_iter();
             for (outcome, _) in outcomes.iter_mut().zip(&taken).filter(|(_, is_taken)| **is_taken) {
-                *outcome = retry_outcomes.next().ok_or_else(|| invalid_entry("each end has an outcome"))?;
+                *outcome = retry_outcomes.next().ok_or_else(|| invalid_entry("a post or void has no outcome"))?;
             }
         }
     }

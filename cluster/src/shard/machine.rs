@@ -296,13 +296,13 @@ impl ShardMachine {
         self.is_poisoned = true;
         let reason = panic.downcast_ref::<&str>().copied();
         let reason = reason.or_else(|| panic.downcast_ref::<String>().map(String::as_str));
-        let reason = reason.unwrap_or("no words were left");
+        let reason = reason.unwrap_or("no panic message");
         if let Some(apply_command) = usize::try_from(command_index).ok().and_then(|command_index| apply_commands.get(command_index)) {
             let book = self.books.shard().book();
             self.failures.fail(FailedCommand::new(entry, command_index, apply_command, book, reason));
         }
         io::Error::other(format!(
-            "shard {}: entry {entry} of its log fails an assertion: {reason}",
+            "shard {}: log entry {entry} failed an assertion: {reason}",
             self.number
         ))
     }
@@ -349,7 +349,7 @@ impl ShardMachine {
     fn snapshot(&self) -> io::Result<Snapshot> {
         let journal = self.books.shard().journal().clone();
         let header = CheckpointHeader::read_from_prefix(self.current_checkpoint.header());
-        let (header, _meta) = header.map_err(|_| io::Error::other("the checkpoint's header is too short"))?;
+        let (header, _meta) = header.map_err(|_| io::Error::other("the checkpoint header is truncated"))?;
         let disk = self.shard_folder.disk().clone();
         Ok(Snapshot::new(self.current_checkpoint.clone(), journal, header.book.chunk, disk))
     }
@@ -391,9 +391,9 @@ pub(crate) fn read_books(
     let shard = restored.map_err(|error| {
         if matches!(error, LedgerError::Damaged(_)) { CorruptionError::error(error) } else { io::Error::other(error) }
     })?;
-    let slot_ownership = ownership_pages.decode("whom the shard serves").map_err(io::Error::other)?;
-    let grants = grants.decode("who may do what").map_err(io::Error::other)?;
-    let initiators = initiators.decode("who asked for payments").map_err(io::Error::other)?;
+    let slot_ownership = ownership_pages.decode("the slot ownership table").map_err(io::Error::other)?;
+    let grants = grants.decode("the grants table").map_err(io::Error::other)?;
+    let initiators = initiators.decode("the payment initiator table").map_err(io::Error::other)?;
     cross_shard_table.restore_initiators(initiators.unwrap_or_default());
     let behaviour = shard.book().behaviour().get();
     Ok(ShardLedger::new(number, shard, cross_shard_table, slot_ownership)
@@ -426,7 +426,7 @@ fn write_meta(bytes: &mut Vec<u8>, meta: &SnapshotMark) {
 /// Replaces the log position in a checkpoint header.
 pub(crate) fn set_meta(header: &mut Vec<u8>, meta: &SnapshotMark) -> io::Result<()> {
     if header.len() < size_of::<CheckpointHeader>() {
-        return Err(io::Error::other("the checkpoint's header is too short"));
+        return Err(io::Error::other("the checkpoint header is truncated"));
     }
     header.truncate(size_of::<CheckpointHeader>());
     write_meta(header, meta);
@@ -438,7 +438,7 @@ pub(crate) fn read_meta(header: &[u8]) -> io::Result<SnapshotMark> {
     if header.is_empty() {
         return Ok(SnapshotMark::default());
     }
-    let truncated = || io::Error::other("the checkpoint says nothing of the log");
+    let truncated = || io::Error::other("the checkpoint header has no log position");
     let rest = header.get(size_of::<CheckpointHeader>()..).ok_or_else(truncated)?;
     let (present, rest) = rest.split_first().ok_or_else(truncated)?;
     let (term, rest) = rest.split_first_chunk::<8>().ok_or_else(truncated)?;
@@ -548,7 +548,7 @@ impl StateMachine for ShardMachine {
 
     fn step_checkpoint(&mut self) -> io::Result<Checkpoint> {
         if self.is_poisoned {
-            return Err(io::Error::other("a command has failed, and left the books half changed"));
+            return Err(io::Error::other("a failed command has left the ledger partly changed"));
         }
         // A checkpoint waits for chunks to be sealed, so a sealing error would otherwise go unnoticed.
         self.release_sealed_chunks()?;
@@ -593,7 +593,7 @@ impl StateMachine for ShardMachine {
         (self.next_expiry, self.board) = (expiry, board);
         self.publish();
         if self.meta != state_snapshot.meta {
-            return Err(io::Error::other("the snapshot is of another place of the log than it says"));
+            return Err(io::Error::other("the installed snapshot's log position differs from the announced one"));
         }
         Ok(())
     }

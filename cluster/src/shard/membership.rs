@@ -34,7 +34,7 @@ pub(crate) async fn serve<M: StateMachine>(
         MembershipRequest::TransferLeadership(to) => {
             let to = to.ids.first().copied().map(NodeId);
             let to = to.filter(|to| status.voters.contains(to)).ok_or_else(|| {
-                ServeError::Rejected(format!("{} has no such voter to hand over to", group.id()))
+                ServeError::Rejected(format!("cannot transfer leadership: the target is not a voter of {}", group.id()))
             })?;
             group.transfer_leadership(to).await?;
         }
@@ -136,12 +136,12 @@ impl MembershipStep {
             Self::Done => return None,
             Self::AddLearner(node) => format!("{name}: node {node} is invited"),
             Self::Wait { node, entries: Some(entries) } => {
-                format!("{name}: node {node} lacks {entries} entries")
+                format!("{name}: node {node} is {entries} entries behind")
             }
-            Self::Wait { node, entries: None } => format!("{name}: node {node} has not answered yet"),
-            Self::SetVoters(nodes) => format!("{name}: nodes {nodes:?} become its voters"),
-            Self::RemoveLearners(nodes) => format!("{name}: nodes {nodes:?} get its log no longer"),
-            Self::TransferLeadership(node) => format!("{name}: its leadership goes to node {node}"),
+            Self::Wait { node, entries: None } => format!("{name}: node {node} has not responded yet"),
+            Self::SetVoters(nodes) => format!("{name}: setting the voters to nodes {nodes:?}"),
+            Self::RemoveLearners(nodes) => format!("{name}: removing learners {nodes:?}"),
+            Self::TransferLeadership(node) => format!("{name}: transferring leadership to node {node}"),
         })
     }
 }
@@ -160,7 +160,7 @@ mod tests {
         for _step in 0..20 {
             match next_step(&current, desired, learners) {
                 MembershipStep::Done => {
-                    assert_eq!(current.learners, learners, "nobody else gets the log");
+                    assert_eq!(current.learners, learners, "only the desired learners remain");
                     return voters;
                 }
                 MembershipStep::RemoveLearners(nodes) => current.learners.retain(|node| !nodes.contains(node)),
@@ -173,7 +173,7 @@ mod tests {
                     lag.is_unheard = false;
                 }
                 MembershipStep::SetVoters(nodes) => {
-                    assert!(nodes.contains(&current.leader), "a leader never votes itself out");
+                    assert!(nodes.contains(&current.leader), "a leader never removes itself from the voters");
                     current.learners.retain(|node| !nodes.contains(node));
                     current.voters.clone_from(&nodes);
                     voters.push(nodes);
@@ -184,7 +184,7 @@ mod tests {
                 }
             }
         }
-        panic!("it never ends: {current:?}");
+        panic!("the membership change does not converge: {current:?}");
     }
 
     #[test]

@@ -234,7 +234,7 @@ impl Proposer {
         if principal.is_some() && command.body.len() > BODY_BYTES_MAX - CALLER_BYTES_MAX {
             let max_bytes = BODY_BYTES_MAX - CALLER_BYTES_MAX;
             return Err(ServeError::Rejected(format!(
-                "{} bytes; the most in one command are {max_bytes}",
+                "{} bytes exceed the maximum of {max_bytes} per command",
                 command.body.len()
             )));
         }
@@ -331,7 +331,7 @@ impl Proposer {
 }
 
 fn disk_full_error(node: NodeId) -> ServeError {
-    let reason = format!("the disk of {node} is full: it takes no writes until there is room; reads go on");
+    let reason = format!("the disk of {node} is full: it rejects writes until space is freed; reads are still served");
     ServeError::DiskFull(reason)
 }
 
@@ -480,7 +480,7 @@ fn send_responses(result: Result<fen_raft::MachineResponse, ServeError>, waiters
     let split = result.and_then(|response| {
         entry_batch::split_responses(response.0)
             .filter(|responses| responses.len() == waiters.len())
-            .ok_or_else(|| ServeError::Unavailable("the shard's answer cannot be read".to_owned()))
+            .ok_or_else(|| ServeError::Unavailable("malformed response from the shard".to_owned()))
     });
     match split {
         Ok(responses) => {

@@ -85,8 +85,8 @@ impl Proposer {
             | PeerRequest::Customers(_)
             | PeerRequest::Batch(_)
             | PeerRequest::Batches(_)
-            | PeerRequest::StandingInstructions(_) => Err(ServeError::Rejected("a shard is not the directory".to_owned())),
-            PeerRequest::OnBehalfOf(..) => Err(ServeError::Rejected("a question within a question".to_owned())),
+            | PeerRequest::StandingInstructions(_) => Err(ServeError::Rejected("a cluster directory request was sent to a shard".to_owned())),
+            PeerRequest::OnBehalfOf(..) => Err(ServeError::Rejected("a caller-wrapped request cannot be served by the shard directly".to_owned())),
             PeerRequest::HostsShard => Ok(Bytes::new()),
             PeerRequest::Membership(membership_request) => membership::serve(self.group(), membership_request).await,
             PeerRequest::Snapshot(request) => self.snapshot_leader().serve(self.group(), request).await,
@@ -188,7 +188,7 @@ impl ShardReader<'_> {
 
     async fn details(&self, orders: wire::LoanBatch) -> Result<Bytes, ServeError> {
         let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(&orders.command) else {
-            return Err(ServeError::Rejected("these are no loan events".to_owned()));
+            return Err(ServeError::Rejected("the command does not contain loan events".to_owned()));
         };
         encode_json(&self.read_state(move |shard| shard.books().details(&orders)).await?)
     }
@@ -500,7 +500,7 @@ fn totals_message(ledger: u32, totals: &LedgerTotals, own_accounts: u64) -> wire
 fn decode_ids(ids: &wire::Ids) -> Result<Vec<u128>, ServeError> {
     if ids.ids.len() > IDS_MAX {
         return Err(ServeError::Rejected(format!(
-            "{} ids; the most in one call are {IDS_MAX}",
+            "{} ids exceed the maximum of {IDS_MAX} per call",
             ids.ids.len()
         )));
     }

@@ -153,7 +153,7 @@ impl ShardFailures {
             entry = failed.entry,
             op = failed.op,
             reason = failed.reason,
-            "a command fails an assertion"
+            "a command failed an assertion"
         );
         self.state().failed = Some(failed);
         self.changed.send_modify(|count| *count += 1);
@@ -200,7 +200,7 @@ impl ShardFailures {
         let state = self.state();
         let skipped = state.skip_list.iter().find(|listed| listed.matches_digest(&command_digest))?;
         Some(format!(
-            "{} fails an assertion of this release ({}); nothing of it was done, and entry {} of the log is passed over",
+            "{} fails an assertion of this release ({}); nothing was applied, and log entry {} is skipped",
             skipped.op, skipped.reason, skipped.entry
         ))
     }

@@ -99,8 +99,8 @@ mod hex_slots {
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Slots, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let bytes = HEXLOWER.decode(text.as_bytes()).map_err(|_| D::Error::custom("slots are in hex"))?;
-        Slots::read_from_bytes(&bytes).map_err(|_| D::Error::custom("slots of another number"))
+        let bytes = HEXLOWER.decode(text.as_bytes()).map_err(|_| D::Error::custom("slots must be hex-encoded"))?;
+        Slots::read_from_bytes(&bytes).map_err(|_| D::Error::custom("wrong number of slots"))
     }
 }
 
@@ -188,7 +188,7 @@ impl SlotOwnership {
 
     /// Serializes the record. The result is identical on all replicas.
     pub(crate) fn bytes(&self) -> Bytes {
-        Bytes::from(serde_json::to_vec(self).expect("slot ownership is plain data"))
+        Bytes::from(serde_json::to_vec(self).expect("slot ownership is always serializable"))
     }
 }
 
@@ -211,9 +211,9 @@ pub(crate) struct OwnershipPages(Vec<u8>);
 impl OwnershipPages {
     /// Appends the next page, or returns why it is invalid.
     pub(crate) fn push_page(&mut self, page: &[u8]) -> Result<(), String> {
-        let (count, rest) = page.split_first_chunk::<8>().ok_or("a page without its size")?;
+        let (count, rest) = page.split_first_chunk::<8>().ok_or("page has no length prefix")?;
         let count = usize::try_from(u64::from_le_bytes(*count)).unwrap_or(usize::MAX);
-        self.0.extend_from_slice(rest.get(..count).ok_or("a page that does not hold what it says")?);
+        self.0.extend_from_slice(rest.get(..count).ok_or("page is shorter than its length prefix")?);
         Ok(())
     }
 

@@ -150,7 +150,7 @@ impl Snapshot {
             let path = segment.path().display();
             io::Error::new(
                 error.kind(),
-                format!("{path}: {error}; if it is on a disk of its own, is that there?"),
+                format!("{path}: {error}; if it is on a separate disk, check that the disk is mounted"),
             )
         };
         self.disk.open(segment.path()).map_err(with_path)?.read_at(read_chunk, offset)
@@ -182,7 +182,7 @@ impl Snapshot {
             }
             What::Pages(request) => {
                 if request.ids.len() > CHUNK_BYTES_MAX / PAGE_BYTES {
-                    return Err(io::Error::other("more pages than go into one piece"));
+                    return Err(io::Error::other("too many pages requested for one chunk"));
                 }
                 let mut pages = vec![0; request.ids.len() * PAGE_BYTES];
                 for (id, page) in request.ids.iter().zip(pages.chunks_exact_mut(PAGE_BYTES)) {

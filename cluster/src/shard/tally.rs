@@ -126,8 +126,8 @@ mod tests {
         target.add_record(&record(step_id(second, Step::LegEnd), reserved, 2, post), false);
         assert_ne!(target.checksum(), source.checksum());
         target.add_record(&record(leg, TransferId::ZERO, 5, TransferFlags::NONE), false);
-        assert_eq!(target, source, "in any order");
+        assert_eq!(target, source, "the order does not matter");
         target.add_record(&record(leg, TransferId::ZERO, 5, TransferFlags::NONE), false);
-        assert_ne!(target.checksum(), source.checksum(), "twice is not once");
+        assert_ne!(target.checksum(), source.checksum(), "a duplicate changes the checksum");
     }
 }

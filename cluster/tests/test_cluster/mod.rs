@@ -1,7 +1,7 @@
 //! A test cluster of three full nodes in this process, called through the gRPC client.
 
-#![allow(dead_code, unreachable_pub, reason = "each test binary uses what it needs")]
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(dead_code, unreachable_pub, reason = "each test binary uses only a subset")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_api::{Client, ClientOptions, wire};
 use fen_book::{
@@ -130,7 +130,7 @@ impl TestCluster {
                 tokio::time::sleep(Duration::from_millis(10)).await;
             }
         };
-        tokio::time::timeout(Duration::from_mins(1), is_free).await.expect("the node gives its folder free");
+        tokio::time::timeout(Duration::from_mins(1), is_free).await.expect("the node releases its data directory");
     }
 
     /// Kills a node without finishing any in-flight work.
@@ -169,7 +169,7 @@ impl TestCluster {
                     let failed = tokio::time::timeout(Duration::from_mins(1), node.failed()).await;
                     node.stop().await;
                     runtime.shutdown_background();
-                    return failed.expect("it does not run");
+                    return failed.expect("the node stops with an error");
                 }
                 Err(fault) => fault,
             };
@@ -229,7 +229,7 @@ impl TestCluster {
                     status,
                     CreateTransferStatus::ExceedsCredits | CreateTransferStatus::IdAlreadyFailed
                 );
-                assert!(is_insufficient_funds, "{status} to {transfer:?}");
+                assert!(is_insufficient_funds, "unexpected status {status} for {transfer:?}");
             }
         }
         for (account, balance) in expected {

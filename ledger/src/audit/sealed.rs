@@ -110,7 +110,7 @@ impl SealedAudit {
                 lower_priority();
                 self.count(position.below);
             });
-            counting.join().expect("adding up does not panic");
+            counting.join().expect("summing does not panic");
             files.join().expect("hashing does not panic")
         })
     }

@@ -14,7 +14,7 @@ fn pages(ledger: &Ledger, request: FeedRequest) -> Vec<FeedPage> {
     let mut request = request;
     loop {
         let page = ledger.feed(&request).unwrap();
-        assert!(page.is_end || page.next > request.from, "a page that is not the last moves on");
+        assert!(page.is_end || page.next > request.from, "every page but the last advances the position");
         request.from = page.next;
         let is_end = page.is_end;
         pages.push(page);
@@ -192,5 +192,5 @@ fn record_spanning_segments_is_returned_once_or_reported_as_gap() {
         assert!(applied.is_none() && received.changes.len() == 100, "{applied:?}");
         true
     });
-    assert!(is_found, "one of the bytes is of the last block");
+    assert!(is_found, "one of the flipped bytes is in the last block");
 }

@@ -1,5 +1,5 @@
 //! Compares each history query with a reference list of all posted transfers.
-#![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod as_of;
 mod missing_segment;

@@ -210,10 +210,10 @@ fn closed_day_balance_never_changes() {
     assert_eq!(statement_for(20_001, 20_001), (0, vec![1, 2], vec![20_001; 2], 3));
     assert_eq!(statement_for(20_002, 20_002), day_two);
     pay(8);
-    assert_eq!(statement_for(20_002, 20_002), day_two, "what is booked today is not in it");
-    assert_eq!(statement_for(20_003, 20_004), (7, vec![], vec![], 7), "rolled over in one go");
+    assert_eq!(statement_for(20_002, 20_002), day_two, "today's postings are not included");
+    assert_eq!(statement_for(20_003, 20_004), (7, vec![], vec![], 7), "closed in a single day-end");
     assert_eq!(statement_for(20_005, 20_005), (7, vec![8], vec![20_005], 15), "today");
-    assert_eq!(statement_for(20_006, 20_009), (15, vec![], vec![], 15), "to come");
+    assert_eq!(statement_for(20_006, 20_009), (15, vec![], vec![], 15), "future days");
     close_day(20_400);
     assert_eq!(statement_for(20_002, 20_002), day_two, "a year later");
     assert_eq!(statement_for(20_001, 20_400), (0, vec![1, 2, 4, 8], vec![20_001, 20_001, 20_002, 20_005], 15));
@@ -255,7 +255,7 @@ fn missing_segment_is_reported() {
     let lines: usize = pages.iter().map(|page| page.lines.len()).sum();
     let entries = world.entries(CASH);
     let expected_lines = entries.iter().filter(|(number, ..)| *number >= 65_536).count();
-    assert_eq!(lines, expected_lines, "all of the other segments");
+    assert_eq!(lines, expected_lines, "all lines from the other segments");
     assert!(
         pages.last().unwrap().faults.iter().any(|error| error.contains("segment 0")),
         "{:?}",

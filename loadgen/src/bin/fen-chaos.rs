@@ -37,13 +37,13 @@ fn main() -> ExitCode {
     let seed = options.seed.unwrap_or_else(time_seed).max(1);
     let sibling_binary = || Some(std::env::current_exe().ok()?.with_file_name("fen"));
     let Some(program) = options.program.or_else(sibling_binary).filter(|program| program.is_file()) else {
-        eprintln!("there is no `fen` beside this program: build it, or name one with --program");
+        eprintln!("no `fen` binary in this program's directory: build it, or specify one with --program");
         return ExitCode::from(2);
     };
     let is_sandboxed = match sandbox::enter() {
         Ok(()) => true,
         Err(reason) => {
-            println!("without cuts and full disks, since namespaces cannot be had here: {reason}");
+            println!("skipping network partitions and full disks, because namespaces are unavailable: {reason}");
             false
         }
     };
@@ -76,7 +76,7 @@ fn print_summary(outcome: &ChaosOutcome, wall_time: Duration, seed: u64) {
         wall_time.as_secs_f64(),
         outcome.acknowledged,
         if outcome.faults.is_empty() {
-            "none lost, none doubled, the members' books alike"
+            "none lost, none duplicated, all replicas identical"
         } else {
             "WRONG:"
         }
@@ -84,6 +84,6 @@ fn print_summary(outcome: &ChaosOutcome, wall_time: Duration, seed: u64) {
     outcome.faults.iter().for_each(|fault| println!("  {fault}"));
     for (fault_kind, stats) in &outcome.fault_stats {
         let outage_ms = stats.longest_outage.as_millis();
-        println!("{:>6}  {}; longest silence {outage_ms} ms", stats.count, fault_kind.description());
+        println!("{:>6}  {}; longest outage {outage_ms} ms", stats.count, fault_kind.description());
     }
 }

@@ -83,19 +83,19 @@ impl ChaosFault {
         match self {
             Self::KillLeader => "leader killed",
             Self::KillFollower => "follower killed",
-            Self::KillAll => "all killed",
-            Self::StopLeader => "leader stopped for a while",
-            Self::StopFollower => "follower stopped for a while",
-            Self::StopAll => "all stopped for a while",
-            Self::RollingRestart => "one after the other restarted",
-            Self::BusyDisk => "disk busy with another's writes",
-            Self::ClockAhead => "follower's clock an hour ahead",
-            Self::Replace => "node lost, an empty one in its place",
+            Self::KillAll => "all nodes killed",
+            Self::StopLeader => "leader paused",
+            Self::StopFollower => "follower paused",
+            Self::StopAll => "all nodes paused",
+            Self::RollingRestart => "rolling restart",
+            Self::BusyDisk => "disk saturated by another writer",
+            Self::ClockAhead => "follower's clock one hour ahead",
+            Self::Replace => "node lost and replaced",
             Self::BitRot => "bit flipped in a node's file",
-            Self::PartitionLeader => "leader cut off from the others",
-            Self::DropLeaderInbound => "leader heard, and hears nobody",
-            Self::DropFollowerOutbound => "follower hears, and is not heard",
-            Self::FullDisk => "disk of a node full",
+            Self::PartitionLeader => "leader partitioned",
+            Self::DropLeaderInbound => "leader's inbound traffic dropped",
+            Self::DropFollowerOutbound => "follower's outbound traffic dropped",
+            Self::FullDisk => "node's disk full",
         }
     }
 }
@@ -114,7 +114,7 @@ impl Rng {
 
     pub(super) fn index(&mut self, length: usize) -> usize {
         let value = self.below(length as u64);
-        usize::try_from(value).expect("an index was drawn below a length")
+        usize::try_from(value).expect("a number below a usize length fits in usize")
     }
 
     fn duration(&mut self, from_ms: u64, to_ms: u64) -> Duration {
@@ -143,7 +143,7 @@ impl FaultInjector<'_> {
         let size = self.processes.size();
         let leader = self.cluster.leader(shard)?;
         let index = (0..size).find(|index| self.processes.node(*index).0 == leader);
-        let leader_index = index.ok_or_else(|| LoadError::Process(format!("node {leader} is not one of ours")))?;
+        let leader_index = index.ok_or_else(|| LoadError::Process(format!("leader node {leader} is not part of the local cluster")))?;
         let follower_index = (leader_index + 1 + self.rng.index(size - 1)) % size;
         let others = |index: usize| (0..size).filter(move |other| *other != index);
         let outbound = |index: usize| others(index).map(move |other| (index, other));
@@ -219,7 +219,7 @@ impl FaultInjector<'_> {
                 return Ok(());
             }
             if Instant::now() > deadline {
-                return Err(LoadError::Process(format!("the node at place {index} does not come back")));
+                return Err(LoadError::Process(format!("the node at index {index} did not recover after its restart")));
             }
             // Like a supervisor, restart a node that failed to start, for example because its port was in
             // use.
@@ -256,7 +256,7 @@ impl FaultInjector<'_> {
         while !self.cluster.block_on(self.cluster.client().plan())?.is_empty() {
             if Instant::now() > deadline {
                 return Err(LoadError::Process(format!(
-                    "node {id} does not come to hold what node {lost} held"
+                    "timed out waiting for node {id} to take over the replicas of node {lost}"
                 )));
             }
             std::thread::sleep(POLL_INTERVAL * 10);
@@ -309,7 +309,7 @@ fn has_faketime() -> bool {
 }
 
 fn no_sandbox() -> LoadError {
-    LoadError::Process("there is no sandbox to strike in".to_owned())
+    LoadError::Process("this fault requires a sandbox".to_owned())
 }
 
 /// Lists the non-empty files in a directory, recursively.

@@ -87,7 +87,7 @@ impl NodeNetwork {
         let (own_namespace, deadline) = (std::fs::read_link("/proc/self/ns/net").ok(), Instant::now() + TIMEOUT);
         while std::fs::read_link(holder.path()).ok() == own_namespace {
             if Instant::now() > deadline {
-                return Err(LoadError::Process("unshare: no network of its own".to_owned()));
+                return Err(LoadError::Process("unshare: timed out creating a network namespace".to_owned()));
             }
             std::thread::sleep(POLL_INTERVAL);
         }
@@ -153,7 +153,7 @@ impl Sandbox {
         run_tool(Command::new("mount").args(["-t", "tmpfs", "-o", SMALL_SIZE, "fen", SMALL_DISK]))?;
         std::os::unix::fs::symlink(SMALL_DISK, small_disk_link).map_err(|error| LoadError::DataDir {
             path: small_disk_link.to_owned(),
-            message: format!("cannot be made: {error}"),
+            message: format!("cannot be created: {error}"),
         })?;
         Ok(Self { networks })
     }
@@ -187,7 +187,7 @@ impl Sandbox {
         let fill = || {
             let fault = |error: rustix::io::Errno| LoadError::DataDir {
                 path: SMALL_DISK.into(),
-                message: format!("its room cannot be told: {error}"),
+                message: format!("cannot determine its free space: {error}"),
             };
             let disk = rustix::fs::statfs(SMALL_DISK).map_err(fault)?;
             resize(&format!("nr_blocks={}", disk.f_blocks - disk.f_bfree))

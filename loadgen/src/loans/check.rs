@@ -131,7 +131,7 @@ impl Expected {
         let actual = control[0].map_or(0, |account| net(&account));
         if actual != i128::try_from(self.principal).unwrap_or(i128::MAX) {
             mismatches.push(format!(
-                "the product's principal stands at {actual} fen, the answers at {}",
+                "the product's principal balance is {actual} fen, but the responses total {}",
                 self.principal
             ));
         }
@@ -156,5 +156,5 @@ fn mismatch(owner: &str, sums: Sums, found: Option<Account>) -> Option<String> {
     let (debits, credits) = (account.debits_posted.get(), account.credits_posted.get());
     let is_match = debits == u128::from(sums.debits) && credits == u128::from(sums.credits);
     (!is_match)
-        .then(|| format!("{owner} has debits {debits} and credits {credits}, the answers add up to {sums:?}"))
+        .then(|| format!("{owner} has debits {debits} and credits {credits}, but the responses total {sums:?}"))
 }

@@ -221,7 +221,7 @@ impl CommandStream for BorrowerCommands {
             }));
         }
         let Reply::Loans(LoanReply::Orders(outcomes)) = reply else {
-            return Err(LoadError::Process("the answer is not one to loan orders".to_owned()));
+            return Err(LoadError::Process("unexpected response type for loan commands".to_owned()));
         };
         Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
             (outcome.status != LoanStatus::Created).then(|| outcome.status.name())

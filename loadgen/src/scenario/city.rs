@@ -93,7 +93,7 @@ pub(super) fn run_month(
         closed: Vec::new(),
         gap_ms: None,
     };
-    lending.progress.step("days of April", DAYS);
+    lending.progress.step("days in April", DAYS);
     let (meter, started) = (CpuMeter::start(lending.site), Instant::now());
     let ((), background) = lending.with_background(BACKGROUND_RATE, tally, |tally| {
         (1..=DAYS).try_for_each(|april_day| {
@@ -165,14 +165,14 @@ impl Month<'_> {
             let killer = scope.spawn(move || {
                 // A receive error means that the load ended before the halfway point.
                 halfway.recv()
-                    .map_err(|_| LoadError::Process("the salaries ended before the kill".to_owned()))?;
+                    .map_err(|_| LoadError::Process("salary payments ended before the leader was killed".to_owned()))?;
                 let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
                 let index = kill::leader(&mut processes, cluster, pace)?;
                 Ok::<(), LoadError>(processes.start_node(index)?)
             });
             let result = lending.send(orders, tally, pace);
             pace.signal();
-            killer.join().map_err(|_| LoadError::Process("the killing thread panicked".to_owned()))??;
+            killer.join().map_err(|_| LoadError::Process("the thread that kills the leader panicked".to_owned()))??;
             result
         })?;
         self.gap_ms = Some(pace.gap_ms());

@@ -130,7 +130,7 @@ impl Driver<'_> {
 pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     if host.external.is_some() {
-        let message = "decisions need books of their own, whose days the run may close: leave --endpoint out";
+        let message = "the decisions scenario closes business days, so it needs its own ledger: omit --endpoint";
         return Err(LoadError::Parameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
@@ -188,12 +188,12 @@ fn count(cases: &[u64]) -> u64 {
 fn open_lending(site: &Deployment) -> LoadResult<()> {
     let put = LoanCommand::PutProduct(Box::new(Applicants::product()));
     let LoanReply::Product(outcome) = site.target().loan(&put)? else {
-        return Err(LoadError::Process("the answer is not one to a product".to_owned()));
+        return Err(LoadError::Process("unexpected response to a product command".to_owned()));
     };
     if outcome.status != ProductStatus::Created {
-        return Err(LoadError::Process(format!("the product was answered {}", outcome.status.name())));
+        return Err(LoadError::Process(format!("creating the product returned status {}", outcome.status.name())));
     }
-    let previous_day = Day::from_ymd(2026, 2, 28).expect("a day of that year");
+    let previous_day = Day::from_ymd(2026, 2, 28).expect("the date is valid");
     close_days(site.target(), BusinessDate::new(previous_day.number())).map(|_| ())
 }
 

@@ -97,7 +97,7 @@ struct FileBench<'a> {
 pub(super) fn run(plan: &Plan, host: RunHost<'_>, reporter: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     if host.external.is_some() {
-        let message = "loans need books of their own, whose days the run may close: leave --endpoint out";
+        let message = "loan scenarios close business days, so they need their own ledger: omit --endpoint";
         return Err(LoadError::Parameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
@@ -170,7 +170,7 @@ impl FileBench<'_> {
         let extra = self.generate(plan.file, "beside", plan.loans..borrowers.count, on)?;
 
         self.wait_until_idle();
-        reporter.step("online alone", BASELINE_DURATION.as_secs());
+        reporter.step("online only", BASELINE_DURATION.as_secs());
         let baseline_load =
             LoadConfig { duration_max: Some(plan.duration_max.unwrap_or(BASELINE_DURATION)), ..self.online_load(None, 0) };
         let baseline = drive(self.site.target(), &baseline_load, &NoProgress)?;
@@ -192,7 +192,7 @@ impl FileBench<'_> {
         report.per_second = rate(timed_result.progress.taken, timed_result.total);
 
         self.wait_until_idle();
-        reporter.step("file beside online", borrowers.count - plan.loans);
+        reporter.step("file and online", borrowers.count - plan.loans);
         let stop = AtomicBool::new(false);
         let (concurrent, second) = std::thread::scope(|scope| {
             let (online, load) = (self.site.target(), self.online_load(Some(&stop), sent_until(&baseline)));
@@ -230,10 +230,10 @@ impl FileBench<'_> {
             let (done, items) = (report.done, self.plan.loans);
             report
                 .faults
-                .push(format!("{rejected} items were refused, and {done} of {items} timed ones taken"));
+                .push(format!("{rejected} items were rejected; {done} of {items} timed items were accepted"));
         }
         if online.iter().any(|result| result.created == 0) {
-            report.faults.push("no single transfer was answered beside the file".to_owned());
+            report.faults.push("no single transfer succeeded while the file was processed".to_owned());
         }
         Ok(())
     }
@@ -319,7 +319,7 @@ impl FileBench<'_> {
         let reply = self.books.registry(&BatchOrder::Enter(Box::new(validated.file)));
         let entry = reply.map_err(|error| process_error(&error))?.entry;
         let entry =
-            entry.ok_or_else(|| LoadError::Process("the registry did not take the file".to_owned()))?;
+            entry.ok_or_else(|| LoadError::Process("the registry did not accept the file".to_owned()))?;
         let stored = file_store.find(&entry).map_err(|error| process_error(&error))?;
         let mut seen = 0;
         let finished = stored.execute(self.books, &entry, day(*on), &mut |progress| {

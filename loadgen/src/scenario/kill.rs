@@ -109,7 +109,7 @@ pub(super) fn kill_mid_load(
         });
         let waited = halfway.recv();
         let killed = waited
-            .map_err(|_| LoadError::Process("the load ended before it was killed".to_owned()))
+            .map_err(|_| LoadError::Process("the load ended before the kill".to_owned()))
             .and_then(|()| kill(plan, processes, cluster, &tracker));
         let result = driver.join().map_err(|_| LoadError::Process("a client thread panicked".to_owned()));
         killed?;
@@ -147,7 +147,7 @@ pub(super) fn leader(
 ) -> LoadResult<usize> {
     let leader = cluster.leader(FIRST_SHARD)?;
     let index = (0..processes.size()).find(|index| processes.node(*index).0 == leader);
-    let index = index.ok_or_else(|| LoadError::Process(format!("node {leader} is not one of ours")))?;
+    let index = index.ok_or_else(|| LoadError::Process(format!("leader node {leader} was not started by this run")))?;
     tracker.reset_gap();
     processes.kill(index);
     Ok(index)

@@ -62,7 +62,7 @@ pub(super) struct LendingTally {
 pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     if host.external.is_some() {
-        let message = "loans need books of their own, whose days the run may close: leave --endpoint out";
+        let message = "loan scenarios close business days, so they need their own ledger: omit --endpoint";
         return Err(LoadError::Parameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
@@ -90,7 +90,7 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
         | Scenario::Receivables
         | Scenario::Decisions
         | Scenario::Interest
-        | Scenario::Failover => unreachable!("not a scenario of loans"),
+        | Scenario::Failover => unreachable!("not a loan scenario"),
     }
     progress.step("check", 1);
     report.faults = tally.customers.check_accounts(site.target())?;
@@ -120,10 +120,10 @@ impl Lending<'_> {
     fn open(&self) -> LoadResult<()> {
         let put = LoanCommand::PutProduct(Box::new(self.borrowers.product()));
         let LoanReply::Product(outcome) = self.site.target().loan(&put)? else {
-            return Err(LoadError::Process("the answer is not one to a product".to_owned()));
+            return Err(LoadError::Process("unexpected response to a product command".to_owned()));
         };
         if outcome.status != ProductStatus::Created {
-            return Err(LoadError::Process(format!("the product was answered {}", outcome.status.name())));
+            return Err(LoadError::Process(format!("creating the product returned status {}", outcome.status.name())));
         }
         let others = Workload { accounts: 2 * CUSTOMERS, ..customers(self.plan) };
         open_accounts(self.site.target(), &others, &NoProgress)?;
@@ -315,12 +315,12 @@ pub(super) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResu
     let (started, mut closed) = (Instant::now(), ClosedDay::default());
     loop {
         let LoanReply::DayEnd(DayEndReply { outcome, is_done, loans, .. }) = target.loan(&command)? else {
-            return Err(LoadError::Process("the answer is not one to a day-end".to_owned()));
+            return Err(LoadError::Process("unexpected response to a day-end command".to_owned()));
         };
         // An earlier attempt may have closed the day, and its response been lost in a failover.
         let is_closed = outcome.status == LoanStatus::DayAlreadyClosed;
         if outcome.status != LoanStatus::Created && !is_closed {
-            return Err(LoadError::Process(format!("day-end was answered {}", outcome.status.name())));
+            return Err(LoadError::Process(format!("day-end returned status {}", outcome.status.name())));
         }
         closed.loans += u64::from(loans);
         closed.chunks += 1;

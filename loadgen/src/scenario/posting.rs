@@ -139,7 +139,7 @@ mod tests {
             let report = crate::scenario::run(&plan, host, &NoProgress).unwrap();
             assert_eq!(report.faults, Vec::<String>::new());
             assert!(report.verified && report.done > 0 && report.disk_bytes > 0);
-            assert_eq!(report.per_second.is_none(), cfg!(debug_assertions), "a debug build has no rate");
+            assert_eq!(report.per_second.is_none(), cfg!(debug_assertions), "a debug build reports no throughput");
             let has_rejections = matches!(scenario, Scenario::Transfers | Scenario::Mixed);
             assert_eq!(report.refused.is_empty(), !has_rejections, "{:?}", report.refused);
             assert_eq!(report.reads > 0, scenario == Scenario::Mixed);

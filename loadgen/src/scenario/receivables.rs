@@ -28,7 +28,7 @@ pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) 
         let mut rejected = Vec::new();
         assignments.check_reply(&site.target().submit(body)?.wait()?, &mut rejected)?;
         if let Some((_, status)) = rejected.first() {
-            return Err(LoadError::Process(format!("a receivable was answered {status}")));
+            return Err(LoadError::Process(format!("confirming a receivable returned status {status}")));
         }
     }
 

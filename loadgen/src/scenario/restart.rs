@@ -108,7 +108,7 @@ fn reopen(plan: &Plan, data_dir: &Path) -> LoadResult<()> {
     let account = if found[0].is_some() { "found" } else { "missing" };
     let line = format!("ready {account} {} {}", recovery.replayed_entries, resident().current);
     writeln!(std::io::stdout(), "{line}")
-        .map_err(|error| LoadError::Process(format!("the watcher is gone: {error}")))
+        .map_err(|error| LoadError::Process(format!("cannot write to the supervisor process: {error}")))
 }
 
 /// A child process that is killed on drop.
@@ -119,16 +119,16 @@ struct Process {
 
 impl Process {
     fn start(mut command: Command) -> LoadResult<Self> {
-        let error = |error: std::io::Error| LoadError::Process(format!("cannot be started: {error}"));
+        let error = |error: std::io::Error| LoadError::Process(format!("cannot start the child process: {error}"));
         let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().map_err(error)?;
         let Some(output) = child.stdout.take() else {
-            return Err(LoadError::Process("has no standard output".to_owned()));
+            return Err(LoadError::Process("the child process has no standard output".to_owned()));
         };
         Ok(Self { child, lines: BufReader::new(output).lines() })
     }
 
     fn line(&mut self) -> LoadResult<Option<String>> {
-        self.lines.next().transpose().map_err(|error| LoadError::Process(format!("cannot be read: {error}")))
+        self.lines.next().transpose().map_err(|error| LoadError::Process(format!("cannot read from the child process: {error}")))
     }
 
     fn kill(&mut self) {
@@ -161,7 +161,7 @@ fn load_and_kill(plan: &Plan, mut process: Process, progress: &dyn ProgressWatch
     let target_batches = usize::try_from(plan.batches()).unwrap_or(usize::MAX);
     while batches.len() < target_batches {
         let Some(line) = process.line()? else {
-            return Err(LoadError::Process("the load ended before it was killed".to_owned()));
+            return Err(LoadError::Process("the load ended before the kill".to_owned()));
         };
         first.get_or_insert_with(Instant::now);
         batches.extend(line.parse::<u64>());
@@ -199,7 +199,7 @@ pub(super) fn run(plan: &Plan, program: &Path, progress: &dyn ProgressWatch) -> 
     let _status = reopened.child.wait();
     let fields: Vec<&str> = line.split(' ').collect();
     let ["ready", "found", replayed, resident] = fields[..] else {
-        return Err(LoadError::Process(format!("the books did not open again: {line}")));
+        return Err(LoadError::Process(format!("the ledger did not reopen: {line}")));
     };
     report.replayed_entries = replayed.parse().ok();
     report.rss_bytes = resident.parse().unwrap_or(0);

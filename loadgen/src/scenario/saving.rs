@@ -127,7 +127,7 @@ impl CommandStream for SavingStep {
             }));
         }
         let Reply::Agreements(outcomes) = reply else {
-            return Err(LoadError::Process("the answer is to something else".to_owned()));
+            return Err(LoadError::Process("unexpected response to a savings command".to_owned()));
         };
         Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
             (outcome.status != AgreementStatus::Created).then(|| outcome.status.name())
@@ -136,7 +136,7 @@ impl CommandStream for SavingStep {
 }
 
 fn day(text: &str) -> Day {
-    Day::parse(text).expect("a day of that year")
+    Day::parse(text).expect("the date is valid")
 }
 
 fn date(text: &str) -> BusinessDate {
@@ -160,11 +160,11 @@ fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Dura
     let body = AgreementCommand::PutProduct(Box::new(product(changes))).encode();
     let started = Instant::now();
     let Reply::Agreements(outcomes) = target.submit(Body::Agreements(body))?.wait()? else {
-        return Err(LoadError::Process("the answer is not one to a product".to_owned()));
+        return Err(LoadError::Process("unexpected response to a product command".to_owned()));
     };
     let status = outcomes[0].status;
     if status != AgreementStatus::Created {
-        return Err(LoadError::Process(format!("the product was answered {}", status.name())));
+        return Err(LoadError::Process(format!("creating the product returned status {}", status.name())));
     }
     Ok(started.elapsed())
 }
@@ -177,7 +177,7 @@ fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Dura
 pub(super) fn run(plan: &Plan, host: RunHost<'_>, progress: &dyn ProgressWatch) -> LoadResult<RunReport> {
     plan.check()?;
     if host.external.is_some() {
-        let message = "interest needs books of its own, whose days the run may close: leave --endpoint out";
+        let message = "the interest scenario closes business days, so it needs its own ledger: omit --endpoint";
         return Err(LoadError::Parameter(message.to_owned()));
     }
     let site = Deployment::open(plan, host)?;
@@ -263,7 +263,7 @@ fn run_until_quarter_end(
         };
         progress.step(if round.is_some() { "savings" } else { "deposits" }, savers.count);
         let rejected = drive(target, &load, progress)?.outcomes.counts_by_status();
-        if rejected.is_empty() { Ok(()) } else { Err(LoadError::Process(format!("refused: {rejected:?}"))) }
+        if rejected.is_empty() { Ok(()) } else { Err(LoadError::Process(format!("setup commands were rejected: {rejected:?}"))) }
     };
     run_step(None)?;
     run_step(Some(0))?;
@@ -283,7 +283,7 @@ fn compare(target: &dyn Target, savers: Savers, progress: &dyn ProgressWatch) ->
             let expected = savers.deposits(number).iter().sum::<u64>() + savers.interest(number);
             let actual = found.map(|found| (found.credits_posted.get(), found.debits_posted.get()));
             if actual != Some((u128::from(expected), 0)) {
-                errors.push(format!("saver {number} has {actual:?}, and should have {expected}"));
+                errors.push(format!("saver {number} has {actual:?}, expected {expected}"));
             }
         }
         progress.done(ids.len() as u64);

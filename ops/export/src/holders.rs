@@ -59,7 +59,7 @@ pub const CUSTOMER_COLUMNS: [&str; 16] = [
 ];
 
 fn malformed_account(detail: &dyn std::fmt::Display) -> ExportError {
-    ExportError::Value(format!("an account cannot be read: {detail}; is the cluster of another release?"))
+    ExportError::Value(format!("cannot read an account: {detail}; is the cluster running a different release?"))
 }
 
 /// Splits a signed sum into a positive and a negative column.
@@ -188,7 +188,7 @@ impl Selection {
         self.check_as_of_is_business_date(connection.as_ref())?;
         let business_date = connection.day_end_status()?.business_date.map(crate::day);
         let business_date =
-            business_date.ok_or_else(|| ExportError::Value("the books have no business date yet".to_owned()))?;
+            business_date.ok_or_else(|| ExportError::Value("the ledger has no business date yet".to_owned()))?;
         Ok((connection, business_date))
     }
 

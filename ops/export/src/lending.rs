@@ -135,15 +135,15 @@ struct FirstDraw {
 }
 
 fn malformed_loan(detail: &str) -> ExportError {
-    ExportError::Value(format!("a loan cannot be read: {detail}; is the cluster of another release?"))
+    ExportError::Value(format!("cannot read a loan: {detail}; is the cluster running a different release?"))
 }
 
 fn day(text: &str) -> Result<Cell, ExportError> {
-    Day::parse(text).map(Cell::Day).ok_or_else(|| malformed_loan(&format!("'{text}' is no day")))
+    Day::parse(text).map(Cell::Day).ok_or_else(|| malformed_loan(&format!("'{text}' is not a valid date")))
 }
 
 fn amount(minor: Minor) -> Result<Cell, ExportError> {
-    u128::try_from(minor.0).map(Cell::Amount).map_err(|_| malformed_loan(&format!("'{minor}' is no amount")))
+    u128::try_from(minor.0).map(Cell::Amount).map_err(|_| malformed_loan(&format!("'{minor}' is not a valid amount")))
 }
 
 fn amounts(parts: &ComponentAmounts) -> Result<[Cell; 4], ExportError> {
@@ -167,7 +167,7 @@ fn loan_row(loan: &LoanResponse, first_draw: FirstDraw) -> Result<Vec<Cell>, Exp
         text(&loan.state),
         amount(loan.drawn)?,
     ];
-    let owed = loan.owed_today.as_ref().ok_or_else(|| malformed_loan("it does not tell what is owed today"))?;
+    let owed = loan.owed_today.as_ref().ok_or_else(|| malformed_loan("the amount owed today is missing"))?;
     cells.extend(amounts(owed)?);
     cells.extend(amounts(&loan.overdue)?);
     cells.extend(amounts(&loan.paid)?.into_iter().take(2));
@@ -272,7 +272,8 @@ impl Selection {
         let business_date = connection.day_end_status()?.business_date.map(crate::day);
         match (self.as_of, business_date) {
             (Some(requested), Some(business_date)) if requested != business_date => Err(ExportError::Usage(format!(
-                "loans are told as they stand on the business date, which is {business_date}, and not {requested}: export them every day after day-end"
+                "loans can only be exported as of the current business date, {business_date}, not \
+                 {requested}: export them every day after day-end"
             ))),
             (Some(_) | None, _) => Ok(()),
         }

@@ -116,7 +116,7 @@ impl std::str::FromStr for Bound {
         }
         Day::parse(text)
             .map(Self::Date)
-            .ok_or_else(|| format!("{text:?} is not a date (2026-03-31) and no stamp"))
+            .ok_or_else(|| format!("{text:?} is not a date (2026-03-31) or a timestamp"))
     }
 }
 
@@ -215,7 +215,7 @@ impl Selection {
         if let Some(data) = &self.books.data {
             // Opening would create a ledger if there is none.
             if !data.join("FORMAT").exists() {
-                return Err(file_error(data, &"there are no books in it; name the directory of a ledger"));
+                return Err(file_error(data, &"not a ledger directory; specify the data directory of a ledger"));
             }
             return Ledger::open(data).map(Some).map_err(|error| file_error(data, &error));
         }
@@ -327,7 +327,8 @@ impl Selection {
         visit: &mut dyn FnMut(u32, &Account, Amount) -> Result<(), ExportError>,
     ) -> Result<WrittenRecords, ExportError> {
         let Some(ledger) = self.ledger()? else {
-            let message = "a cluster tells accounts as they are now: export them every day after day-end, without --as-of";
+            let message = "a cluster only exports the current state of accounts: export them every day after \
+                 day-end, without --as-of";
             return Err(ExportError::Usage(message.to_owned()));
         };
         let found = fen_ledger::as_of::accounts_as_of(&ledger, BusinessDate::new(day.number()));

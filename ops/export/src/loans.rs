@@ -39,7 +39,8 @@ pub fn write_loans(selection: &Selection, path: Option<&Path>) -> Result<Written
         return Err(ExportError::Usage(message.to_owned()));
     }
     let Some(ledger) = selection.ledger()? else {
-        let message = "loans of a cluster can't be exported whole; `fen cluster backup` keeps them, `fen loan` and `fen portfolio` show them";
+        let message = "a full loan export is not available for a cluster; use `fen cluster backup` to back loans \
+             up, or `fen loan` and `fen portfolio` to view them";
         return Err(ExportError::Usage(message.to_owned()));
     };
     let Some(path) = path else {
@@ -78,7 +79,7 @@ fn write(ledger: &Ledger, out: &mut dyn Write, destination: &Path) -> Result<Wri
     }
     for ids in loans.list.chunks(LOANS_MAX) {
         for loan in ledger.lookup_loans(ids).map_err(|error| ledger_error(&error))?.iter().flatten() {
-            let loan = serde_json::to_string(&LoanResponse::from(loan)).expect("a loan is plain data");
+            let loan = serde_json::to_string(&LoanResponse::from(loan)).expect("a loan always serialises");
             emit(&format!("{{\"loan\":{loan}}}\n"))?;
         }
     }

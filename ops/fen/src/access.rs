@@ -127,21 +127,21 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 scope: grant.scope()?,
                 person: grant.person.clone(),
             };
-            let done = format!("{} is {} from now on", grant.principal, role_name(grant.role));
+            let done = format!("{} now has the role {}", grant.principal, role_name(grant.role));
             command(&grant.reach, &Request::Order(access_command), &done, json)
         }
         Command::Revoke(revoke) => {
             let access_command = AccessCommand::Revoke { principal: revoke.principal.clone(), role: revoke.role };
             let role =
-                revoke.role.map_or("no role".to_owned(), |role| format!("not the role {}", role_name(role)));
-            let done = format!("{} has {role} from now on", revoke.principal);
+                revoke.role.map_or("any role".to_owned(), |role| format!("the role {}", role_name(role)));
+            let done = format!("{} no longer has {role}", revoke.principal);
             command(&revoke.reach, &Request::Order(access_command), &done, json)
         }
         Command::List(arguments) => list(arguments, json),
         Command::Close(close) => command(
             &close.reach,
             &Request::Close,
-            "grants are in force: what is not granted is refused",
+            "roles are now enforced: anything not granted is rejected",
             json,
         ),
     }
@@ -152,8 +152,8 @@ impl Grant {
         let parse_amount = |option: &str, text: &Option<String>| match (text, &self.ledger[..]) {
             (None, _) => Ok(None),
             (Some(text), [ledger]) => amount(text, *ledger).map(Some),
-            (Some(_), _) => Err(Failure::usage(format!("{option}: an amount is of one currency"))
-                .help("name one --ledger; another currency takes a role of its own")),
+            (Some(_), _) => Err(Failure::usage(format!("{option}: an amount needs exactly one currency"))
+                .help("specify one --ledger; each currency needs its own role")),
         };
         let up_to = parse_amount("--up-to", &self.up_to)?;
         let prompted = if up_to.is_some() && self.per_day.is_none() { prompt_daily_limit()? } else { None };
@@ -169,7 +169,7 @@ fn prompt_daily_limit() -> Result<Option<String>, Failure> {
         return Ok(None);
     }
     let input = confirm::prompt_line(
-        "And in one day, all payments together, such as 200000.00? Empty: many small ones are not limited.",
+        "Daily limit for all payments together, such as 200000.00? Leave empty for no daily limit.",
     )?;
     Ok(Some(input).filter(|input| !input.is_empty()))
 }
@@ -184,15 +184,15 @@ pub(crate) async fn send_request(client: &Client, request: &Request) -> Result<A
     let json = serde_json::to_string(request).map_err(|error| Failure::usage(error.to_string()))?;
     let reply = client.access(&json).await.map_err(failure)?;
     serde_json::from_str(&reply).map_err(|error| {
-        Failure::unreachable(format!("the answer cannot be read: {error}"))
-            .help("is the cluster of a newer release?")
+        Failure::unreachable(format!("cannot parse the response: {error}"))
+            .help("the cluster may be running a newer release")
     })
 }
 
 /// Returns the error for a reply of an unexpected type.
 pub(crate) fn unexpected_reply() -> Failure {
-    Failure::unreachable("the cluster answers something else than was asked")
-        .help("install the same release here and there")
+    Failure::unreachable("unexpected response from the cluster")
+        .help("install the same release on this machine and on the cluster")
 }
 
 /// Executes a request and prints `done` on success.
@@ -217,13 +217,13 @@ fn list(arguments: &List, json: bool) -> Result<Exit, Failure> {
         print_stdout(&format!("{}\n", serde_json::json!({"mode": mode, "you": you, "grants": grants})))?;
         return Ok(Exit::Done);
     }
-    let you = you.map_or("nobody by name".to_owned(), |you| you.to_string());
+    let you = you.map_or("anonymous".to_owned(), |you| you.to_string());
     let mode_description = match mode.as_str() {
-        "open" => "open: everybody who is let in may do everything",
+        "open" => "open: every authenticated client may do everything",
         "watched" => {
-            "watched: what is not granted is logged, and done; `fen access close` puts grants in force"
+            "watched: anything not granted is logged but allowed; `fen access close` enforces roles"
         }
-        _closed => "closed: what is not granted is refused",
+        _closed => "closed: anything not granted is rejected",
     };
     let columns =
         ["who", "role", "ledgers", "products", "alone up to", "a day", "since", "granted by", "released by"];

@@ -57,7 +57,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let account_id = AccountId::new(arguments.account.unwrap_or_default());
     let Some(position) = connection.position(account_id)? else {
-        return Err(Failure::rejected(translate!("there is no account {}", account_id)));
+        return Err(Failure::rejected(translate!("account {} does not exist", account_id)));
     };
     let filter = AccountFilter {
         account_id,
@@ -72,14 +72,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if json {
         let mut out = String::from("{\"position\":");
         position.write(&mut out);
-        write!(out, ",\"opened_by\":{}", json!(callers.account)).expect("a string takes it");
+        write!(out, ",\"opened_by\":{}", json!(callers.account)).expect("writing to a string cannot fail");
         out.push_str(",\"entries\":[");
         for (index, (entry, requested_by)) in entries.iter().zip(&callers.entries).enumerate() {
             out.push_str(if index > 0 { "," } else { "" });
             entry.write(&mut out);
             // Reopen the JSON object to add one more field.
             out.pop();
-            write!(out, ",\"asked_by\":{}}}", json!(requested_by)).expect("a string takes it");
+            write!(out, ",\"asked_by\":{}}}", json!(requested_by)).expect("writing to a string cannot fail");
         }
         print_stdout(&(out + "]}\n"))?;
     } else {
@@ -137,7 +137,7 @@ fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> 
         ("credits posted", money(account.credits_posted.get())),
         ("debits reserved", money(account.debits_pending.get())),
         ("credits reserved", money(account.credits_pending.get())),
-        ("may be overdrawn by", money(position.limit.get())),
+        ("overdraft limit", money(position.limit.get())),
         ("open reservations", position.pendings.len().to_string()),
     ];
     let columns = [Column::Text(""), Column::Number("")];
@@ -156,7 +156,7 @@ fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> 
         Column::Text("other account"),
     ];
     if show_callers {
-        columns.push(Column::Text("asked by"));
+        columns.push(Column::Text("requested by"));
     }
     let rows = entries.iter().zip(&callers.entries).map(|(entry, requested_by)| {
         let is_debit = entry.debit_account_id == account.id;
@@ -170,5 +170,5 @@ fn render(position: &Position, entries: &[Transfer], callers: &EntryCallers) -> 
         }
         row
     });
-    out + &translate!("\nlast entries, the newest first\n") + &print::table(&columns, rows)
+    out + &translate!("\nlatest entries, newest first\n") + &print::table(&columns, rows)
 }

@@ -68,7 +68,7 @@ fn archive_cluster(arguments: &Arguments, connection: &ClusterArgs, json: bool) 
     for replica in &replicas {
         let segments = plural(u64::from(replica.moved), "segment", "segments");
         let moved = count(u64::from(replica.moved));
-        let error = if replica.fault.is_empty() { String::new() } else { format!(", then: {}", replica.fault) };
+        let error = if replica.fault.is_empty() { String::new() } else { format!(", then failed: {}", replica.fault) };
         writeln!(out, "shard {}, node {}: {moved} {segments} moved{error}", replica.group, replica.node)
             .expect("writing to a string cannot fail");
     }
@@ -108,7 +108,7 @@ fn archive_local(arguments: &Arguments, data: &Path, json: bool) -> Result<Exit,
 fn link(archive: &Path, to: &Path) -> Result<(), Failure> {
     let failure = |path: &Path, cause: &dyn std::fmt::Display| {
         Failure::unreachable(format!("{}: {cause}", path.display()))
-            .help("name a directory that exists and can be written")
+            .help("specify an existing, writable directory")
     };
     let to = to.canonicalize().map_err(|error| failure(to, &error))?;
     if !to.is_dir() {
@@ -122,11 +122,11 @@ fn link(archive: &Path, to: &Path) -> Result<(), Failure> {
                 return Ok(());
             }
             Err(Failure::rejected(format!(
-                "the archive of these books is {}, not {}",
+                "the archive of this ledger is {}, not {}",
                 linked.display(),
                 to.display()
             ))
-            .help("leave --to away, or move what is there and replace the link journal/archive"))
+            .help("omit --to, or move the existing archive and replace the link journal/archive"))
         }
         Err(error) => Err(failure(archive, &error)),
     }

@@ -103,7 +103,7 @@ fn parse_message_id(text: &str) -> Result<String, String> {
     if (1..=35).contains(&text.chars().count()) {
         return Ok(text.to_owned());
     }
-    Err(translate!("give 1 to 35 characters: the bank's answer, pain.002, takes no more"))
+    Err(translate!("must be 1 to 35 characters, the limit of the pain.002 status report"))
 }
 
 /// Show submitted files, or one of them.
@@ -233,7 +233,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn unknown_file(id: &str) -> Failure {
     Failure::rejected(translate!("no file with the message id '{}' was submitted", id))
-        .help("`fen batch status` lists the files there are")
+        .help("`fen batch status` lists the submitted files")
 }
 
 /// Loads the processing rules for a file.
@@ -241,7 +241,7 @@ pub(crate) fn rules(path: Option<&Path>) -> Result<LoadedRules, Failure> {
     let Some(path) = path else { return Ok(LoadedRules::default()) };
     let bytes = fs::read(path).map_err(|error| {
         Failure::unreachable(translate!("{}: cannot be read: {}", path.display(), error))
-            .help("check the path of the rules")
+            .help("check the path of the rules file")
     })?;
     LoadedRules::parse(&bytes).map_err(|reason| {
         Failure::usage(format!("{}: {reason}", path.display()))
@@ -263,12 +263,12 @@ fn show_progress(bar: &ProgressBar, step: FileEvent<'_>) {
         }
         FileEvent::NotReplicated(missing) => bar.suspend(|| {
             let error = Failure::unreachable(translate!(
-                "payers' names and remittance texts are not on every node: {}",
+                "payer names and remittance information were not stored on every node: {}",
                 missing
             ));
             eprintln!(
                 "fen: {}",
-                error.help("a node that was away gets them from the others when it is back")
+                error.help("a node that was down fetches them from the others when it returns")
             );
         }),
     }
@@ -278,13 +278,13 @@ fn file_rejected(path: &Path, error: FileStoreError) -> Failure {
     match error {
         FileStoreError::Rejected(error) => {
             let failure = Failure::rejected(translate!(
-                "{}: refused: {}",
+                "{}: rejected: {}",
                 path.display(),
                 translate_error(&error.to_string())
             ));
             match error.help {
                 Some(help) => failure.help(help),
-                None => failure.help("nothing of it was done; correct the file and send it again"),
+                None => failure.help("nothing was executed; correct the file and submit it again"),
             }
         }
         FileStoreError::Io(path, error) => Failure::unreachable(format!("{}: {error}", path.display())),
@@ -293,14 +293,14 @@ fn file_rejected(path: &Path, error: FileStoreError) -> Failure {
 
 fn status_failure(status: BatchStatus) -> Failure {
     let failure =
-        Failure::rejected(translate!("not done: {}", i18n::rejection(status.name()).unwrap_or(status.name())));
+        Failure::rejected(translate!("not executed: {}", i18n::rejection(status.name()).unwrap_or(status.name())));
     if matches!(status, BatchStatus::SubmitterMustBeNamed | BatchStatus::ReleaserMustBeNamed) {
-        return failure.help("say who you are with --by");
+        return failure.help("specify your name with --by");
     }
     if status == BatchStatus::ReleaserMustNotBeSubmitter {
-        return failure.help("four eyes: somebody other than who submitted the file releases it");
+        return failure.help("maker-checker rule: the file must be approved by someone other than its submitter");
     }
-    failure.help("`fen batch status` tells where the file stands")
+    failure.help("`fen batch status` shows the file's state")
 }
 
 /// Converts an error about a file, identified by path or message id, to a command failure.
@@ -313,15 +313,15 @@ fn file_failure(name: &Path, error: FilesError) -> Failure {
         // The caller is not authorised, and nothing was executed.
         FilesError::Books(LedgerError::Rejected(reason)) => Failure::rejected(reason),
         FilesError::Books(error) => {
-            Failure::unreachable(error.to_string()).help("what was done is kept; give the same command again")
+            Failure::unreachable(error.to_string()).help("completed work is saved; run the same command again")
         }
         FilesError::Stopped(error) => Failure::unreachable(translate!(
-            "'{}' was stopped: {}",
+            "'{}' was interrupted: {}",
             name.display(),
             error
         ))
         .help(
-            "what was done is kept; submit the file again, or give `fen batch run`: it goes on where it was",
+            "completed work is saved; submit the file again or run `fen batch run` to resume it",
         ),
         FilesError::Write(error) => {
             Failure::unreachable(translate!("the result cannot be written: {}", error))
@@ -342,7 +342,8 @@ fn entry_failure(entry: &BatchEntry, error: FilesError) -> Failure {
         return failure;
     }
     failure.help(
-        "a file lies where it was submitted: name its folder with --files, or submit the file again from here",
+        "a file is stored where it was submitted: specify its directory with --files, or submit the \
+         file again from here",
     )
 }
 
@@ -360,12 +361,12 @@ fn find(bank: &Bank, id: &str, initiator: Option<&str>) -> Result<BatchEntry, Fa
     match found.next() {
         None => Ok(first),
         Some(second) => Err(Failure::usage(translate!(
-            "'{}' is of '{}' and of '{}'",
+            "message id '{}' is used by both '{}' and '{}'",
             id,
             first.file.initiator,
             second.file.initiator
         ))
-        .help("say whose with --initiator, by the whole name")),
+        .help("specify the initiator's full name with --initiator")),
     }
 }
 
@@ -385,10 +386,11 @@ fn execute_file(bank: &Bank, entry: &BatchEntry, json: bool, moved: Option<Value
     let (outcome, current) = match outcome {
         // A user who may submit files is not necessarily allowed to pay.
         Err(error) if error.is_permission_denied() && moved.is_some() => {
-            eprintln!("{}", translate!("submitted, and not carried out yet: {}", error));
+            eprintln!("{}", translate!("submitted but not executed yet: {}", error));
             eprintln!(
                 "  {}",
-                translate("a releaser has it done where the file lies: fen batch run, or fen day-end run")
+                translate("a user with the releaser role can execute it where the file is stored: fen batch \
+                     run, or fen day-end run")
             );
             let current = files.reload(entry).map_err(|error| entry_failure(entry, error))?;
             print_stdout(&if json { output::json(std::slice::from_ref(&current)) } else { output::table(&[current], None) })?;
@@ -460,9 +462,9 @@ pub(crate) fn run_files(
             Due::Standing(error) => {
                 eprintln!(
                     "{}",
-                    translate!("standing instructions that are due were left as they are: {}", error)
+                    translate!("due standing instructions were skipped: {}", error)
                 );
-                eprintln!("  {}", translate("a releaser has them done: fen batch run"));
+                eprintln!("  {}", translate("a user with the releaser role can execute them: fen batch run"));
                 exit = Exit::Rejected;
                 return;
             }
@@ -470,13 +472,13 @@ pub(crate) fn run_files(
         let file_exit = if bank.files().is_stored_locally(entry) {
             resume(bank, entry, json)
         } else {
-            Err(Failure::rejected("it lies elsewhere")
-                .help("name its folder with --files, or give `fen batch run` where it lies"))
+            Err(Failure::rejected("the file is not stored here")
+                .help("specify its directory with --files, or run `fen batch run` where it is stored"))
         };
         let file_exit = file_exit.unwrap_or_else(|failure| {
             eprintln!(
                 "{}",
-                translate!("payment file '{}' was left as it is: {}", entry.file.message_id, failure)
+                translate!("payment file '{}' was skipped: {}", entry.file.message_id, failure)
             );
             Exit::Rejected
         });

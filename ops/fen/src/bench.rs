@@ -258,7 +258,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let bar = StepProgress::default();
     let program = std::env::current_exe()
-        .map_err(|error| Failure::unreachable(format!("this program cannot be found: {error}")))?;
+        .map_err(|error| Failure::unreachable(format!("cannot locate this executable: {error}")))?;
     let certificates = arguments.certificates.as_deref();
     let client = || connect(&arguments.endpoint, certificates);
     let external = ExternalCluster { addresses: &arguments.endpoint, certificates, client: &client };
@@ -295,7 +295,7 @@ fn text(report: &RunReport, json: bool) -> Result<String, Failure> {
     if !json {
         return Ok(report.to_string());
     }
-    let line = report.json().map_err(|error| Failure::rejected(format!("the report is not JSON: {error}")))?;
+    let line = report.json().map_err(|error| Failure::rejected(format!("cannot serialize the report as JSON: {error}")))?;
     Ok(line + "\n")
 }
 

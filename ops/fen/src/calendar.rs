@@ -5,7 +5,7 @@ use fen_book::{BusinessDate, Timestamp};
 use fen_terms::Day;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use jiff::{Timestamp, Zoned};
+use jiff::Zoned;
 
 fn business_date(date: Date) -> BusinessDate {
     let (year, month, day) = (date.year(), date.month(), date.day());
@@ -24,7 +24,7 @@ pub(crate) fn day_of(timestamp: Timestamp) -> BusinessDate {
 }
 
 fn day_in(timestamp: Timestamp, zone: &TimeZone) -> BusinessDate {
-    let instant = Timestamp::from_nanosecond(timestamp.get().into()).unwrap_or(Timestamp::MAX);
+    let instant = jiff::Timestamp::from_nanosecond(timestamp.get().into()).unwrap_or(jiff::Timestamp::MAX);
     business_date(instant.to_zoned(zone.clone()).date())
 }
 
@@ -49,7 +49,7 @@ mod tests {
     #[test]
     fn dates_follow_the_local_time_zone() {
         // 07:00 on 2026-01-05 in Shanghai is 23:00 UTC on the previous day.
-        let instant = Timestamp::from_second(1_767_567_600).unwrap();
+        let instant = jiff::Timestamp::from_second(1_767_567_600).unwrap();
         let timestamp = Timestamp::new(u64::try_from(instant.as_nanosecond()).unwrap());
         let day = |text| BusinessDate::new(Day::parse(text).unwrap().number());
         assert_eq!(day_in(timestamp, &TimeZone::fixed(offset(8))), day("2026-01-05"));

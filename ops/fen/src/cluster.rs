@@ -61,7 +61,7 @@ enum Command {
 #[command(after_help = "Example:
   fen cluster init --shards 1 node-1.toml node-2.toml node-3.toml
 
-With five nodes and --replicas 5 each shard survives the loss of any two, such as one of three sites with two nodes, two and one.")]
+With five nodes and --replicas 5, each shard survives the loss of any two nodes, such as one site in a 2-2-1 layout over three sites.")]
 struct Init {
     /// How many shards. More can be added later.
     #[arg(long, default_value_t = 1)]
@@ -125,7 +125,7 @@ struct ReplaceNode {
   fen cluster drain --node 2 --endpoint 127.0.0.1:7001
   systemctl stop fen
 
-So no payment has to wait for an election. The node keeps its data, and rejoins when it is started again.")]
+This way no payment has to wait for an election. The node keeps its data and rejoins when it is started again.")]
 struct Drain {
     /// The node's id.
     #[arg(long)]
@@ -139,8 +139,8 @@ struct Drain {
 #[command(after_help = "Example, after a new release was installed on all machines:
   fen cluster restart --endpoint 127.0.0.1:7001
 
-Each node hands over what it leads, stops, starts again with the program that is installed now, and catches up before the next one's turn. If something
-is in the way, the rest stays as it is: the command can be repeated.")]
+Each node in turn transfers its leaderships, stops, starts with the currently installed binary and catches up. If the cluster becomes
+unhealthy, the remaining nodes are not restarted. The command can be repeated.")]
 struct Restart {
     /// Only this node.
     #[arg(long, value_name = "ID")]
@@ -201,7 +201,7 @@ struct MoveReplica {
 #[command(after_help = "Example:
   fen cluster add-shard --nodes 3,4,5 --endpoint 127.0.0.1:7001
 
-While their books are copied, customers who move can read but not pay; their clients retry by themselves. The cluster finishes the change even
+While their data is copied, the customers being moved can read but not pay; their clients retry automatically. The cluster finishes the change even
 if the command is interrupted: `fen cluster status` shows progress.")]
 struct AddShard {
     /// The nodes that get its replicas, separated by commas. The first one copies the books.
@@ -270,7 +270,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 format!("{}\n", json!({"nodes": nodes, "shards": init.shards}))
             } else {
                 format!(
-                    "the cluster is founded: {nodes} {}, {} {}\n",
+                    "the cluster is initialised: {nodes} {}, {} {}\n",
                     plural(u64::try_from(nodes).unwrap_or(u64::MAX), "node", "nodes"),
                     init.shards,
                     plural(u64::from(init.shards), "shard", "shards")
@@ -292,7 +292,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         Command::ReplaceNode(replace) => {
             let (lost, node) = (replace.lost, read_node_entry(&replace.config)?);
-            let text = format!("node {} has taken the place of node {lost}", node.id);
+            let text = format!("node {} has replaced node {lost}", node.id);
             let change = async |client: &Client| client.replace_node(lost, node).await;
             membership_change::apply_change(&replace.watch.reach, replace.watch.detach, json, &text, change)?;
         }
@@ -306,7 +306,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         Command::MoveNode(move_node) => {
             let node = read_node_entry(&move_node.config)?;
-            let text = format!("node {} is reached at {}", node.id, node.peer_address);
+            let text = format!("node {} now has the address {}", node.id, node.peer_address);
             // If the moved node is a leader, the others cannot reach it yet, so contact it first.
             let reach = move_node.watch.reach.preferring(&node.client_address);
             let change = async |client: &Client| client.move_node(node).await;
@@ -319,7 +319,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             membership_change::apply_change(&watch.reach, watch.detach, json, &text, change)?;
         }
         Command::AddShard(add) => {
-            let text = format!("a further shard serves its customers on nodes {:?}", add.nodes);
+            let text = format!("the new shard is serving its customers on nodes {:?}", add.nodes);
             let change = async |client: &Client| {
                 let last = client.status().await?.shards_last;
                 client.add_shard(last + 1, add.nodes.clone(), add.from).await
@@ -329,11 +329,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::TransferLeader(transfer) => {
             let was_leader = block_on(transfer_leader(&transfer.reach, transfer.group, transfer.to))?;
             if was_leader && !json {
-                print_stdout(&format!("node {} leads it already: nothing to do\n", transfer.to))?;
+                print_stdout(&format!("node {} is already the leader: nothing to do\n", transfer.to))?;
             }
         }
         Command::Upgrade(upgrade) => {
-            let text = "the newest version that all nodes know is in force";
+            let text = "the newest version that all nodes support is now active";
             let change = async |client: &Client| client.upgrade(upgrade.to).await;
             membership_change::apply_change(&upgrade.watch.reach, upgrade.watch.detach, json, text, change)?;
         }
@@ -359,7 +359,7 @@ async fn transfer_leader(reach: &ClusterArgs, group: u32, to: u64) -> Result<boo
         && let Ok(health) = reach.probe_client(&node.client_address).map_err(failure)?.health().await
         && let Some(reason) = fen_api::cluster_status::stop_of(&health, group)
     {
-        return Err(Failure::rejected(format!("node {to} cannot lead: {reason}")));
+        return Err(Failure::rejected(format!("node {to} cannot become the leader: {reason}")));
     }
     client.transfer_leader(group, to).await.map_err(failure)?;
     Ok(status.groups.iter().any(|group_status| (group_status.group, group_status.leader) == (group, to)))
@@ -371,7 +371,7 @@ async fn bootstrap(
     nodes: Vec<wire::Node>,
     (shards, replicas): (u32, u32),
 ) -> Result<(), Failure> {
-    let first = configs.first().ok_or_else(|| Failure::usage("no configuration of any node"))?;
+    let first = configs.first().ok_or_else(|| Failure::usage("no node configuration was specified"))?;
     let certificates = first.certificates().map_err(|error| Failure::usage(error.to_string()))?;
     let security = certificates.map(|pem| pem.client_security());
     let options = ClientOptions { security, ..ClientOptions::default() };
@@ -385,7 +385,7 @@ async fn bootstrap(
     let probe =
         Client::new(&addresses, options.clone()).map_err(failure)?.reaching_somebody_within(FIRST_RESPONSE_TIMEOUT);
     if let Err(error @ ClientError::Unreachable { .. }) = probe.status().await {
-        eprintln!("fen: {error}. It may still be starting: waiting {} s more", options.patience.as_secs());
+        eprintln!("fen: {error}. The node may still be starting: waiting up to {} s more", options.patience.as_secs());
     }
     let client = Client::new(&addresses, options).map_err(failure)?;
     client.init_with_replicas(nodes, shards, replicas).await.map_err(failure)

@@ -152,7 +152,7 @@ fn load_security(dir: &Path) -> Result<ClientSecurity, Failure> {
     let has_token = token().map_err(failure)?.is_some();
     security(dir, has_token).map_err(|reason| {
         Failure::unreachable(reason)
-            .help("name the folder that holds authority.pem, client.pem and client.key")
+            .help("specify the directory that contains authority.pem, client.pem and client.key")
     })
 }
 
@@ -171,9 +171,11 @@ pub(crate) fn failure(error: ClientError) -> Failure {
 pub(crate) fn unreachable_failure(reason: String) -> Failure {
     // This matches the message of `ClientError::NoRoom`.
     let help = if reason.starts_with("no room") {
-        "make room on the disk that `fen cluster status` names; nothing was done, and may be sent again"
+        "free space on the disk that `fen cluster status` reports; the request had no effect and can \
+         be retried"
     } else {
-        "is the cluster running, is the address its address for clients, are the certificates its own?"
+        "check that the cluster is running, that this is its client address, and that the \
+         certificates belong to it"
     };
     Failure::unreachable(reason).help(help)
 }
@@ -183,7 +185,7 @@ pub(crate) fn runtime() -> Result<tokio::runtime::Runtime, Failure> {
     tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
-        .map_err(|error| Failure::unreachable(translate!("no thread can be started: {}", error)))
+        .map_err(|error| Failure::unreachable(translate!("cannot start a thread: {}", error)))
 }
 
 /// Runs a future to completion on a new runtime.

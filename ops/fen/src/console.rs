@@ -19,10 +19,10 @@ use tokio::signal::unix::{SignalKind, signal};
 
 /// Open the web console: print a link that logs in one browser.
 #[derive(Args, Debug)]
-#[command(after_help = "Example, of a cluster, whose nodes serve the pages:
+#[command(after_help = "Example for a cluster, whose nodes serve the console:
   fen console --endpoint 127.0.0.1:7001 --certificates fen-dev
 
-Example, of the books in a directory, until Ctrl-C:
+Example for a local data directory (runs until Ctrl-C):
   fen console --data books
 
 The link works once, within an hour, and logs the browser in as the holder of the certificate. See docs/console.md.")]
@@ -68,14 +68,14 @@ async fn serve(
     let ledger = Arc::new(open_existing(directory)?);
     let bind_error = |error: std::io::Error| {
         Failure::unreachable(format!("port {port}: {error}"))
-            .help("name another one: --port 0 takes any that is free")
+            .help("choose another port: --port 0 picks a free one")
     };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await.map_err(bind_error)?;
     let address = listener.local_addr().map_err(bind_error)?;
     let logins = Arc::new(Logins::default());
     print_url(&format!("http://{address}{}", logins.link("")))?;
     if !json {
-        print_stdout("Open it in a browser on this machine; it works once. Ctrl-C ends the console.\n")?;
+        print_stdout("Open the link in a browser on this machine; it works once. Press Ctrl-C to stop the console.\n")?;
     }
     let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("signals: {error}")));
     let (mut terminated, mut interrupted) =

@@ -83,7 +83,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             not_counted: EXCLUDED_COSTS,
         };
         let line = serde_json::to_string(&output)
-            .map_err(|error| Failure::rejected(format!("the cost is not JSON: {error}")))?;
+            .map_err(|error| Failure::rejected(format!("cannot serialise the cost as JSON: {error}")))?;
         print_stdout(&(line + "\n"))?;
     } else {
         let mut page = format_summary(&prices, &cost, commit);
@@ -103,7 +103,8 @@ fn format_yuan(value: f64) -> String {
 
 fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
     let mut out = format!(
-        "The core ledger's hardware: {} yuan per account and year\n  nodes {}, disk beyond theirs {}, network {}\n\n",
+        "The core ledger's hardware: {} yuan per account and year\n  nodes {}, additional disk {}, \
+         network {}\n\n",
         format_yuan(cost.yuan_per_account_year),
         format_yuan(cost.nodes_yuan),
         format_yuan(cost.disk_yuan),
@@ -112,7 +113,8 @@ fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
     let share = cost.yuan_per_account_year / REFERENCE_YUAN * 100.0;
     let lines = [
         format!(
-            "{:.0} nodes ({}): memory asks for {:.2}, the busiest hour for {:.2}, history for the disks of {:.2}",
+            "{:.0} nodes ({}): memory requires {:.2}, the peak hour {:.2}, and history would fill \
+             the disks of {:.2}",
             cost.nodes,
             prices.node.name,
             cost.nodes_for_memory,
@@ -120,13 +122,13 @@ fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
             cost.nodes_for_disk
         ),
         format!(
-            "{:.0} accounts a node; {:.0} transfers/s on average, {:.0} in the busiest hour",
+            "{:.0} accounts per node; {:.0} transfers/s on average, {:.0} at the peak hour",
             cost.accounts_per_node, cost.mean_per_second, cost.peak_per_second
         ),
-        format!("{:.0} GB of transfers on all replicas once retention is full", cost.disk_gigabytes),
+        format!("{:.0} GB of transfers on all replicas at full retention", cost.disk_gigabytes),
         format!(
-            "beside the {REFERENCE_YUAN} yuan that a digital bank pays for its whole core: the core ledger's \
-             hardware share of it would be {share:.1} %"
+            "compared with the {REFERENCE_YUAN} yuan that a digital bank pays for its entire core \
+             system, the core ledger's hardware share would be {share:.1} %"
         ),
         format!("prices: {} ({})", prices.source, prices.date),
         format!("measured: commit {commit}"),
@@ -141,7 +143,8 @@ fn format_summary(prices: &Prices, cost: &Cost, commit: &str) -> String {
 fn format_model(capacity: &Capacity) -> String {
     let (shards_min, shards_max) = capacity.shards;
     let mut out = format!(
-        "\nWhat one replica takes, from {} runs with {shards_min} to {shards_max} shards and {} to {} accounts\n",
+        "\nResource usage per replica, from {} runs with {shards_min} to {shards_max} shards and {} \
+         to {} accounts\n",
         capacity.runs, capacity.accounts.0, capacity.accounts.1
     );
     let line = |name: &str, line: CostLine, unit: f64| {
@@ -153,18 +156,18 @@ fn format_model(capacity: &Capacity) -> String {
         vec![name.to_owned(), short(mean.mean), "-".to_owned(), range]
     };
     let rows = [
-        line("processor us, a transfer", capacity.cpu_per_transfer, 1e6),
-        line("memory MiB, a node under load", capacity.memory_of_node, 1.0 / 1_048_576.0),
-        line("disk MiB, a node's log", capacity.disk_of_node, 1.0 / 1_048_576.0),
-        mean("memory bytes, an account", capacity.memory_per_account),
-        mean("disk bytes, a transfer", capacity.disk_per_transfer),
-        mean("network bytes, a transfer, all replicas", capacity.network_per_transfer),
+        line("CPU us per transfer", capacity.cpu_per_transfer, 1e6),
+        line("memory MiB per node under load", capacity.memory_of_node, 1.0 / 1_048_576.0),
+        line("disk MiB for a node's log", capacity.disk_of_node, 1.0 / 1_048_576.0),
+        mean("memory bytes per account", capacity.memory_per_account),
+        mean("disk bytes per transfer", capacity.disk_per_transfer),
+        mean("network bytes per transfer, all replicas", capacity.network_per_transfer),
     ];
     let columns = [
         Column::Text("figure"),
-        Column::Number("in itself"),
-        Column::Number("each shard"),
-        Column::Number("off, at most"),
+        Column::Number("base"),
+        Column::Number("per shard"),
+        Column::Number("max deviation"),
     ];
     out.push_str(&print::table(&columns, rows));
     out
@@ -177,7 +180,7 @@ fn format_scales(scales: &[BankScale]) -> String {
         Column::Number("nodes"),
         Column::Number("a million"),
         Column::Number("shards"),
-        Column::Text("used up first"),
+        Column::Text("bottleneck"),
         Column::Number("yuan"),
     ];
     let rows = scales.iter().map(|scale| {
@@ -186,7 +189,7 @@ fn format_scales(scales: &[BankScale]) -> String {
             short(scale.nodes),
             short(scale.nodes_per_million),
             short(scale.shards),
-            format!("{}, by {:.2} nodes", scale.first, scale.nodes_for_first),
+            format!("{}, needs {:.2} nodes", scale.first, scale.nodes_for_first),
             format_yuan(scale.yuan_per_account_year),
         ]
     });
@@ -206,13 +209,13 @@ fn days_and_end_date(days: f64) -> [String; 2] {
 /// Formats the resources that each daily payment volume requires, and how long the nodes' own disks last.
 fn format_capacity_plan(plans: &[Sizing]) -> String {
     let columns = [
-        Column::Number("payments a day"),
+        Column::Number("payments per day"),
         Column::Number("processors"),
         Column::Number("memory GiB"),
-        Column::Number("disk GB a day"),
+        Column::Number("disk GB per day"),
         Column::Number("nodes"),
-        Column::Number("their disks last days"),
-        Column::Text("from today until"),
+        Column::Number("days until disks are full"),
+        Column::Text("full on"),
     ];
     let rows = plans.iter().map(|plan| {
         let values = [
@@ -224,15 +227,15 @@ fn format_capacity_plan(plans: &[Sizing]) -> String {
         ];
         values.map(short).into_iter().chain(days_and_end_date(plan.disk_days)).collect()
     });
-    format!("\nRoom to plan, all replicas\n{}", print::table(&columns, rows))
+    format!("\nCapacity planning, all replicas\n{}", print::table(&columns, rows))
 }
 
 fn format_assumptions(assumptions: &[Assumption]) -> String {
     let columns = [Column::Text("assumption"), Column::Number("value"), Column::Number("yuan, if doubled")];
     let rows = assumptions.iter().map(|assumption| vec![assumption.name.to_owned(), short(assumption.value), format_yuan(assumption.doubled)]);
-    let mut out = "\nWhat is assumed, and the result if it were twice as large\n".to_owned();
+    let mut out = "\nAssumptions, and the result if each were doubled\n".to_owned();
     out.push_str(&print::table(&columns, rows));
-    out.push_str("\nNot counted\n");
+    out.push_str("\nNot included\n");
     for layer in EXCLUDED_COSTS {
         let _infallible = writeln!(out, "  {layer}");
     }

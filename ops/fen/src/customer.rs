@@ -35,7 +35,7 @@ use std::sync::Arc;
   fen customer 1001 --state deceased --data ./books
 
 Limits apply to all of a customer's accounts in one currency together; transfers between them are not limited. Names and contacts
-lie in the customer file beside the books: docs/customers.md. --reference links to the bank's other systems. --day-max none lifts a limit, and so for the others. A customer who still has money or owes some
+are stored in the customer file, outside the ledger: docs/customers.md. --reference links to the bank's other systems. --day-max none removes that limit; the other limits work the same way. A customer who still has funds or debts
 cannot be closed.
 
 The customer's number is the upper half of the account ids; an account with a short id is a customer of its own. On a cluster, lines of credit
@@ -134,8 +134,8 @@ impl Changes {
             let account_ledger = accounts.first().map(|account| account.ledger.get());
             let account_ledger = account_ledger.filter(|account_ledger| accounts.iter().all(|account| account.ledger.get() == *account_ledger));
             let ledger = ledger.and_then(|ledger| u32::try_from(ledger).ok()).or(account_ledger).ok_or_else(|| {
-                Failure::usage("his accounts are in several currencies")
-                    .help("name that of the limits by --currency")
+                Failure::usage("the customer's accounts are in several currencies")
+                    .help("specify the currency of the limits with --currency")
             })?;
             record.insert("ledger".to_owned(), json!(ledger));
             for (name, text) in self.limits() {
@@ -194,7 +194,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     // Nodes of an earlier release have no customer file.
     let details = customer_file.details(customer).unwrap_or_default();
     if accounts.is_empty() && details.is_none() {
-        return Err(Failure::rejected(translate!("there is no customer {}", customer))
+        return Err(Failure::rejected(translate!("customer {} does not exist", customer))
             .help("`fen search accounts` lists accounts"));
     }
     let mut rules = agreed(connection.as_ref(), &accounts)?;
@@ -203,7 +203,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             // A closed customer can neither pay nor be paid, so any balance or debt would remain forever.
             if let Some(unsettled_item) = customer::unsettled(connection.as_ref(), &accounts)? {
                 return Err(file::unsettled(&unsettled_item)
-                    .help("pay out what is there, or have it paid in; `fen loan repay` settles a loan"));
+                    .help("settle the balance first; `fen loan repay` repays a loan"));
             }
         }
         store_record(connection.as_ref(), &accounts, record)?;
@@ -224,7 +224,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn parse_json(text: &str) -> Result<Value, Failure> {
     serde_json::from_str(text)
-        .map_err(|error| Failure::unreachable(translate!("the answer cannot be read: {}", error)))
+        .map_err(|error| Failure::unreachable(translate!("cannot parse the response: {}", error)))
 }
 
 /// A customer's details, accounts, deposits and loans.
@@ -286,14 +286,14 @@ impl CustomerReport {
         };
         let fields = [
             ("state", Some(sense(&format!("{} (a customer)", record.state)).to_owned())),
-            ("level of identification", Some(record.level.to_string())),
-            ("may pay a day", money(record.day_max)),
+            ("identification level", Some(record.level.to_string())),
+            ("daily payment limit", money(record.day_max)),
             ("paid today", money(record.day_max.and(Some(record.paid_today)))),
-            ("may pay a year", money(record.year_max)),
+            ("yearly payment limit", money(record.year_max)),
             ("paid this year", money(record.year_max.and(Some(record.paid_this_year)))),
-            ("may hold", money(record.balance_max)),
-            ("may owe", money(record.owed_max)),
-            ("facts may be shared", record.shares_facts.then(|| translate!("yes"))),
+            ("maximum balance", money(record.balance_max)),
+            ("maximum debt", money(record.owed_max)),
+            ("data sharing allowed", record.shares_facts.then(|| translate!("yes"))),
             ("reference", Some(record.reference.clone()).filter(|reference| reference != "0")),
         ];
         let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![translate(name).to_owned(), value?]));
@@ -308,9 +308,9 @@ impl CustomerReport {
             Column::Text("deposit"),
             Column::Text("product"),
             Column::Text("matures on"),
-            Column::Number("earns on"),
+            Column::Number("interest-bearing balance"),
             Column::Number("interest posted"),
-            Column::Number("earned since"),
+            Column::Number("accrued interest"),
         ];
         let rows = self.deposits.iter().map(|deposit| {
             let account = self.accounts.iter().find(|account| account.id.to_string() == deposit.account_id);

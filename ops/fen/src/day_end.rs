@@ -98,23 +98,23 @@ fn close(bank: &Bank, rules: &LoadedRules, through: Option<Day>, json: bool) -> 
     let through = match (through, status.business_date) {
         (Some(day), _) if day.number() <= 0 => {
             return Err(Failure::rejected(translate!(
-                "{} is before 1970-01-02, where business dates begin",
+                "{} is before 1970-01-02, the earliest business date",
                 day
             ))
-            .help("look at the year"));
+            .help("check the year"));
         }
         (Some(day), _) => BusinessDate::new(day.number()),
         (None, Some(current_date)) => current_date,
         (None, None) => {
-            return Err(Failure::rejected("the books have no business date yet")
-                .help("name the day to close: --through DATE"));
+            return Err(Failure::rejected("the ledger has no business date yet")
+                .help("specify the day to close: --through DATE"));
         }
     };
     if confirm::is_interactive()
         && let Some(question) = question(through, calendar::today())
         && !confirm::prompt_yes_no(&question)?
     {
-        return Err(Failure::rejected("no day was closed").help("state another day: --through DATE"));
+        return Err(Failure::rejected("no day was closed").help("specify another day: --through DATE"));
     }
     let first = status.business_date.map_or(through.get(), BusinessDate::get);
     let days = |until: BusinessDate| u64::try_from(until.get() - first).unwrap_or(0);
@@ -155,7 +155,7 @@ fn question(through: BusinessDate, today: BusinessDate) -> Option<String> {
     let ahead = through.get().checked_sub(today.get()).filter(|days| *days > 0)?;
     let days = crate::print::plural(u64::from(ahead.unsigned_abs()), "day", "days");
     Some(translate!(
-        "{} is {} {} after today, {}. A closed day is never opened again. Close all days up to then?",
+        "{} is {} {} after today, {}. A closed day cannot be reopened. Close all days up to then?",
         date(through),
         ahead,
         days,
@@ -171,14 +171,14 @@ fn rejection(through: BusinessDate, last: &DayEndReply) -> Failure {
     if last.outcome.status == LoanStatus::DayMustFollowBusinessDate {
         let ahead = through.get() - last.business_date.get();
         return Failure::rejected(translate!(
-            "{} is {} days after the business date {}, and at most {} days are closed at once ({})",
+            "{} is {} days after the business date {}, but at most {} days can be closed at once ({})",
             day,
             ahead,
             business_date,
             DAYS_AT_ONCE_MAX,
             status
         ))
-        .help("look at the year; if it is meant, close the days in several steps");
+        .help("check the year; if it is correct, close the days in several steps");
     }
     Failure::rejected(format!("{day}: {status}")).help(translate!("the business date is {}", business_date))
 }
@@ -187,7 +187,7 @@ fn format_status(status: &DayEndStatus) -> String {
     match (status.business_date, status.last_closed) {
         (None, _) => translate!("There is no business date yet: the first loan event or day-end sets it.\n"),
         (Some(today), None) => {
-            translate!("The business date is {}, the first of these books.\n", date(today))
+            translate!("The business date is {}, the first day of this ledger.\n", date(today))
         }
         (Some(today), Some((closed, _))) => {
             translate!("The business date is {}. Closed through {}.\n", date(today), date(closed))
@@ -198,7 +198,7 @@ fn format_status(status: &DayEndStatus) -> String {
 fn to_json_line(value: &impl Serialize) -> Result<String, Failure> {
     let text = serde_json::to_string(value);
     text.map(|text| text + "\n")
-        .map_err(|error| Failure::rejected(translate!("the answer is not JSON: {}", error)))
+        .map_err(|error| Failure::rejected(translate!("cannot serialize the response as JSON: {}", error)))
 }
 
 #[cfg(test)]

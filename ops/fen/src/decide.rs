@@ -117,8 +117,8 @@ pub(crate) type LineHandler<'a> =
 
 /// Processes standard input line by line, writing each result before reading the next line.
 pub(crate) fn for_each_line(handler: &mut LineHandler) -> Result<Exit, Failure> {
-    let read_error = |error| Failure::unreachable(format!("standard input cannot be read: {error}"));
-    let write_error = |error| Failure::unreachable(format!("standard output cannot be written: {error}"));
+    let read_error = |error| Failure::unreachable(format!("cannot read standard input: {error}"));
+    let write_error = |error| Failure::unreachable(format!("cannot write standard output: {error}"));
     // Accept a byte order mark or UTF-16, as written by Windows and spreadsheets.
     let mut input = BufReader::new(TextReader::interactive(std::io::stdin().lock(), None));
     let mut output = fen_export::output();

@@ -90,7 +90,7 @@ fn show(arguments: &Show, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
     let recorder = DecisionRecorder { connection: books.as_ref(), product: None };
     let Some(found) = recorder.find(&arguments.case)? else {
-        return Err(Failure::rejected(format!("the books have no decision of case {}", arguments.case)));
+        return Err(Failure::rejected(format!("no decision is recorded for case {}", arguments.case)));
     };
     if json {
         print_stdout(&to_line(&found)?)?;
@@ -111,7 +111,7 @@ fn withdraw(arguments: &Withdraw, json: bool) -> Result<Exit, Failure> {
     let command = json!({"op": "withdraw_consent", "account_id": arguments.account.to_string(),
         "consent": arguments.consent.to_string()});
     let outcome = send(books.as_ref(), &command)?;
-    print_outcome(&outcome, &[], "The consent is withdrawn: decisions use its records no more.", json)
+    print_outcome(&outcome, &[], "The consent is withdrawn: decisions no longer use its records.", json)
 }
 
 #[derive(Serialize)]
@@ -144,7 +144,7 @@ fn check(arguments: &Check, json: bool) -> Result<Exit, Failure> {
         let case = line.and_then(|line| read(line, number, &mut reader, &case_context));
         let case = case.and_then(|case| match case.id {
             Some(_) => Ok(case),
-            None => Err(LineErrors::new(number, "id", "is missing: by it the books know the case")),
+            None => Err(LineErrors::new(number, "id", "is missing: the ledger identifies the case by it")),
         });
         if let Some(failure) = failed.take() {
             return Err(failure);
@@ -176,7 +176,7 @@ fn reproduce(
     let request = found.as_ref().map_or(request, |recorded| recorded.original_request(&request));
     let decision = decider.decide(&request, scratch);
     let differs = match &found {
-        None => Some("the books have no decision of this case"),
+        None => Some("no decision is recorded for this case"),
         Some(recorded) => difference(recorded, &decision),
     };
     let is_repeated = differs.is_none();
@@ -189,7 +189,7 @@ fn reproduce(
                 let StoredDecision { decision, score, .. } = recorded;
                 format!("{id}: as recorded on {}: {decision}, score {score}\n", day_of(recorded))
             }
-            (description, _) => format!("{id}: not repeated: {}\n", description.unwrap_or_default()),
+            (description, _) => format!("{id}: not reproduced: {}\n", description.unwrap_or_default()),
         }
     };
     Ok((output, is_repeated))
@@ -202,10 +202,10 @@ fn day_of(recorded: &StoredDecision) -> &str {
 /// Returns the first difference between a decision and its record.
 fn difference(recorded: &StoredDecision, decision: &Decision) -> Option<&'static str> {
     let parts = [
-        ("it was decided by another policy", &recorded.policy, decision.policy.to_string()),
-        ("it was decided by another model", &recorded.model, decision.model.to_string()),
-        ("it was decided from other features", &recorded.features, decision.features.to_string()),
-        ("the result is another", &recorded.hash, decision.hash().to_string()),
+        ("it was decided with a different policy", &recorded.policy, decision.policy.to_string()),
+        ("it was decided with a different model", &recorded.model, decision.model.to_string()),
+        ("it was decided from different features", &recorded.features, decision.features.to_string()),
+        ("the result differs", &recorded.hash, decision.hash().to_string()),
     ];
     parts.into_iter().find(|(_, recorded, actual)| *recorded != actual).map(|(description, _, _)| description)
 }

@@ -62,12 +62,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let directory = tempfile::Builder::new()
         .prefix("fen-demo-")
         .tempdir()
-        .map_err(|error| Failure::unreachable(format!("no temporary directory can be made: {error}")))?;
+        .map_err(|error| Failure::unreachable(format!("cannot create a temporary directory: {error}")))?;
     let ledger_dir = directory.path().join("books");
     let narrate = |text: &str| if json { Ok(()) } else { print_stdout(text) };
 
     narrate(
-        "Fen keeps double-entry books that cannot lose a posting. A tour; all of it happens now, on this machine.\n",
+        "Fen is a double-entry ledger that cannot lose a posting. Everything in this tour runs now, \
+         on this machine.\n",
     )?;
     {
         let ledger = Arc::new(open(&ledger_dir)?);
@@ -87,7 +88,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let tour = conclude(&ledger, &crash, &load, &cluster_run, started, narrate)?;
     if json {
         let text = serde_json::to_string(&tour);
-        print_stdout(&(text.map_err(|error| Failure::rejected(format!("the tour is not JSON: {error}")))? + "\n"))?;
+        print_stdout(&(text.map_err(|error| Failure::rejected(format!("cannot serialize the tour's results as JSON: {error}")))? + "\n"))?;
     }
     if arguments.keep {
         block_on(keep(cluster, &cluster_dir, json))?;
@@ -137,8 +138,8 @@ fn conclude(
         "THE BOOKS ARE NOT RIGHT"
     };
     narrate(&format!(
-        "{}{}  {} entries added up again: {conclusion}.\n  digest {digest}\n{}",
-        heading("14. The first book's trial balance"),
+        "{}{}  {} entries recalculated: {conclusion}.\n  digest {digest}\n{}",
+        heading("14. Trial balance of the first ledger"),
         finding.trial_balance(),
         print::count(audit.transfers),
         next_steps(started)
@@ -167,16 +168,15 @@ fn heading(text: &str) -> String {
 
 fn next_steps(started: Instant) -> String {
     format!(
-        "{}  fen exec --help              the ledger for programs: JSON in, JSON out\n  \
-           fen import --help            a bank's own CSV, by a mapping\n  \
-           fen verify --help            the audit, for any data directory\n  \
-           fen schedule --help          loan terms in, instalments out\n  \
-           fen dev --help               three nodes on this machine, to be called and killed\n  \
-           fen demo --keep              the tour's nodes go on, with web pages to look around in\n  \
-           fen bench --help, fen cost   speed in earnest, and yuan per account and year\n  \
-           README.md, ARCHITECTURE.md   how to embed it, and how it is built\n\n\
-         The tour took {:.1} s and leaves nothing behind.\n",
-        heading("Where to look next"),
+        "{}  fen exec --help              the ledger for programs: JSON in, JSON out\n  fen import \
+         --help            import a bank's own CSV with a mapping\n  fen verify --help            \
+         audit any data directory\n  fen schedule --help          loan terms in, instalments out\n  \
+         fen dev --help               a local three-node cluster for calls and failure tests\n  fen \
+         demo --keep              keep the tour's nodes running and explore the console\n  fen bench \
+         --help, fen cost   full benchmarks, and yuan per account and year\n  README.md, \
+         ARCHITECTURE.md   how to embed it, and how it is built\n\nThe tour took {:.1} s and leaves \
+         nothing behind.\n",
+        heading("Next steps"),
         started.elapsed().as_secs_f64()
     )
 }

@@ -136,7 +136,7 @@ fn sweep(request: &Sweep, json: bool) -> Result<Exit, Failure> {
     let mut event = json!({"account_id": request.account.to_string()});
     let Some(to) = request.to else {
         let outcome = send(connection.as_ref(), &json!({"op": "end_sweep", "events": [event]}))?;
-        return print_outcome(&outcome, &ids, &translate!("The money of account {} stays where it is.", name), json);
+        return print_outcome(&outcome, &ids, &translate!("Account {} is no longer swept.", name), json);
     };
     event["to"] = json!(to.to_string());
     let ledger = account(connection.as_ref(), request.account)?.ledger.get();
@@ -147,14 +147,14 @@ fn sweep(request: &Sweep, json: bool) -> Result<Exit, Failure> {
             event[field] = json!(minor.to_string());
             let (sum, to) = (money(ledger, minor), print::id(to));
             message_parts.push(if field == "ceiling" {
-                translate!("what is above {} goes to account {}", sum, to)
+                translate!("the balance above {} is moved to account {}", sum, to)
             } else {
-                translate!("what is missing to {} comes from account {}", sum, to)
+                translate!("a balance below {} is topped up from account {}", sum, to)
             });
         }
     }
     let outcome = send(connection.as_ref(), &json!({"op": "set_sweep", "events": [event]}))?;
-    let message_parts = translate!("At the end of each day, of account {}: {}.", name, message_parts.join(translate(", ")));
+    let message_parts = translate!("At the end of each day, for account {}: {}.", name, message_parts.join(translate(", ")));
     print_outcome(&outcome, &ids, &message_parts, json)
 }
 
@@ -173,11 +173,11 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             }
             let outcome = send(connection.as_ref(), &json!({"op": "open_deposit", "events": [event]}))?;
             let name = print::id(*account);
-            let next = next_step("to look at it", &format!("deposit show {name}"), books);
+            let next = next_step("to view it", &format!("deposit show {name}"), books);
             print_outcome(
                 &outcome,
                 &[("account_id", *account)],
-                &translate!("Account {} earns from today on.\n{}", name, next),
+                &translate!("Account {} earns interest from today.\n{}", name, next),
                 json,
             )
         }
@@ -190,7 +190,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             print_outcome(
                 &outcome,
                 &[("account_id", *account)],
-                &translate!("Account {} earns no more.\n{}", name, next),
+                &translate!("Account {} no longer earns interest.\n{}", name, next),
                 json,
             )
         }
@@ -205,7 +205,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 event["tax"] = json!(correction.tax.to_string());
             }
             let outcome = send(connection.as_ref(), &json!({"op": "value_transfer", "events": [event]}))?;
-            let message = translate!("{} counts from {} on.", print::id(*transfer), on);
+            let message = translate!("{} now has the value date {}.", print::id(*transfer), on);
             print_outcome(&outcome, &[("account_id", *account), ("transfer_id", *transfer)], &message, json)
         }
         Action::Sweep(request) => sweep(request, json),
@@ -213,7 +213,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let event = json!({"account_id": account.to_string()});
             let connection = books.open()?;
             let outcome = send(connection.as_ref(), &json!({"op": "reactivate_deposit", "events": [event]}))?;
-            let message = translate!("Account {} pays again.", print::id(*account));
+            let message = translate!("Account {} is active again.", print::id(*account));
             print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
         Action::Interest(request) => request.run(json),
@@ -227,7 +227,7 @@ fn put_products(files: &[PathBuf], books: &LedgerArguments, json: bool) -> Resul
     let connection = books.open_or_create()?;
     for (file, product) in files.iter().zip(products) {
         let outcome = send(connection.as_ref(), &json!({"op": "put_deposit_product", "events": [product]}))?;
-        print_outcome(&outcome, &[], &translate!("{} is in force", file.display()), json)?;
+        print_outcome(&outcome, &[], &translate!("{} is active", file.display()), json)?;
     }
     Ok(Exit::Done)
 }
@@ -235,8 +235,8 @@ fn put_products(files: &[PathBuf], books: &LedgerArguments, json: bool) -> Resul
 fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failure> {
     let id = AccountId::new(account);
     let Some(deposit) = connection.run_report(question::Deposits(vec![id]))?.pop().flatten() else {
-        return Err(Failure::rejected(translate!("account {} is no deposit", print::id(account)))
-            .help("`fen deposit open` makes it one"));
+        return Err(Failure::rejected(translate!("account {} is not a deposit account", print::id(account)))
+            .help("`fen deposit open` makes it a deposit account"));
     };
     if json {
         print_stdout(&to_json_line(&deposit)?)?;
@@ -266,14 +266,14 @@ fn show(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         ("opened on", Some(deposit.opened_on.clone())),
         ("matures on", deposit.matures_on.clone()),
         ("closed on", deposit.closed_on.clone()),
-        ("earns on", money(deposit.earning)),
+        ("interest-bearing balance", money(deposit.earning)),
         ("interest posted", money(deposit.interest)),
-        ("tax kept back", money(deposit.tax)),
-        ("earned since", money(deposit.accrued)),
+        ("tax withheld", money(deposit.tax)),
+        ("interest accrued", money(deposit.accrued)),
         ("next posting on", deposit.next_posting_on.clone()),
         ("dormant since", deposit.dormant_since.clone()),
-        ("above", sweep_row(|sweep| sweep.ceiling, "goes to")),
-        ("missing to", sweep_row(|sweep| sweep.floor, "comes from")),
+        ("above", sweep_row(|sweep| sweep.ceiling, "swept to")),
+        ("topped up to", sweep_row(|sweep| sweep.floor, "funded from")),
     ];
     let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![translate(name).to_owned(), value?]));
     print_stdout(&(head + &print::table(&[Column::Text(""), Column::Number("")], rows)))?;

@@ -51,7 +51,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         .files(&arguments.data)
         .map_err(failure)?;
     let program = std::env::current_exe()
-        .map_err(|error| Failure::unreachable(format!("this program cannot be found: {error}")))?;
+        .map_err(|error| Failure::unreachable(format!("cannot locate this executable: {error}")))?;
     if !is_plaintext {
         open_consoles(&files, port.saturating_add(CONSOLE_PORT_OFFSET)).map_err(failure)?;
     }
@@ -101,7 +101,7 @@ fn failure(error: LocalError) -> Failure {
 /// Runs `work` until a stop signal arrives. Handlers are installed first, because a script's background job
 /// loses an interrupt that has no handler.
 pub(crate) async fn until_stopped(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
-    let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("signals: {error}")));
+    let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("cannot install signal handlers: {error}")));
     let (mut terminated, mut interrupted) =
         (listen(SignalKind::terminate())?, listen(SignalKind::interrupt())?);
     tokio::select! {
@@ -119,7 +119,7 @@ pub(crate) async fn supervise(cluster: &mut LocalCluster) -> Result<(), Failure>
         for (index, down_since) in down_since.iter_mut().enumerate() {
             if let Some(status) = cluster.exit_status(index) {
                 let (_, _, file, _) = cluster.node(index);
-                print_stdout(&format!("{} ended ({status}); it is started again\n", file.display()))?;
+                print_stdout(&format!("{} exited ({status}); restarting it\n", file.display()))?;
                 *down_since = Some(Instant::now());
             } else if down_since.is_some_and(|since| since.elapsed() >= RESTART_DELAY) {
                 cluster.start_node(index).map_err(failure)?;

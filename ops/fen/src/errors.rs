@@ -17,8 +17,8 @@ const NODE_ENTRIES: [&str; 4] = ["shards", "journal", "log", "checkpoint"];
 pub(crate) fn open(directory: &Path) -> Result<Ledger, Failure> {
     let has = |name: &str| directory.join(name).exists();
     if !has(FORMAT_FILE) && NODE_ENTRIES.into_iter().any(has) {
-        return not_a_ledger(directory, translate("is a node's own folder"))
-            .map_err(|failure| failure.help("ask the node instead, with --endpoint"));
+        return not_a_ledger(directory, translate("is a node's data directory"))
+            .map_err(|failure| failure.help("connect to the node instead, with --endpoint"));
     }
     Ledger::open(directory).map_err(|error| Failure::unreachable(format!("{}: {error}", directory.display())))
 }
@@ -38,10 +38,10 @@ fn require_ledger(directory: &Path) -> Result<(), Failure> {
     let is_ledger = std::fs::read_dir(directory).map(|_| directory.join(FORMAT_FILE).exists());
     let found = match is_ledger {
         Err(error) => not_a_ledger(directory, &translate!("cannot be read: {}", error)),
-        Ok(false) => not_a_ledger(directory, translate("there are no books in it")),
+        Ok(false) => not_a_ledger(directory, translate("does not contain a ledger")),
         Ok(true) => Ok(()),
     };
-    found.map_err(|failure| failure.help("name the directory of a ledger"))
+    found.map_err(|failure| failure.help("specify a ledger's data directory"))
 }
 
 /// Converts a CA error to a command failure.
@@ -57,7 +57,7 @@ pub(crate) fn ca_failure(error: CertificateError) -> Failure {
 pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
     match error {
         LedgerError::Cursor(_) => Failure::rejected(error.to_string())
-            .help("begin again without it, or name the ledger and account that it is of"),
+            .help("start again without the cursor, or specify the ledger and account that it belongs to"),
         LedgerError::Damaged(_) => Failure::rejected(error.to_string()),
         LedgerError::Open(_)
         | LedgerError::Stopped(_)
@@ -73,7 +73,8 @@ pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
 /// Returns the failure for a ledger that stopped while in use.
 pub(crate) fn ledger_stopped(error: &LedgerError) -> Failure {
     Failure::unreachable(translate!("the ledger has stopped: {}", error))
-        .help("what was answered is safe; open it again, it recovers by itself, and `fen verify` tells what is wrong")
+        .help("acknowledged writes are safe; reopen the ledger to recover it automatically, and run `fen \
+             verify` to find the cause")
 }
 
 /// Converts an error from a local or remote ledger.
@@ -82,7 +83,7 @@ impl From<ConnectionError> for Failure {
         match error {
             ConnectionError::Rejected(reason) => Self::rejected(reason),
             ConnectionError::Cursor(reason) => {
-                Self::usage(format!("--after: {reason}")).help("give the text that the page before printed")
+                Self::usage(format!("--after: {reason}")).help("pass the cursor that the previous page printed")
             }
             ConnectionError::Config(reason) => Self::usage(reason),
             ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),

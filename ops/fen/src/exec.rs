@@ -197,7 +197,7 @@ fn is_utf16(input: &mut impl BufRead) -> Result<bool, Failure> {
         || prefix.iter().take(2).any(|byte| *byte == 0))
 }
 
-#[allow(clippy::needless_pass_by_value, reason = "as `map_err` hands it over")]
+#[allow(clippy::needless_pass_by_value, reason = "`map_err` passes the error by value")]
 fn stdin_failure(error: std::io::Error) -> Failure {
     Failure::unreachable(format!("standard input cannot be read: {error}"))
 }
@@ -324,13 +324,13 @@ enum LineRequest<'l> {
 /// Parses a line and returns its text and request.
 fn parse_line(line: &[u8], clock: Clock) -> Result<(&str, LineRequest<'_>), FieldError> {
     let text = std::str::from_utf8(line)
-        .map_err(|error| Path::Root.error(format!("not UTF-8 after byte {}", error.valid_up_to())))?;
+        .map_err(|error| Path::Root.error(format!("invalid UTF-8 after byte {}", error.valid_up_to())))?;
     if text.trim().is_empty() {
         return Err(empty_line_error());
     }
     let json = parse(text).map_err(|malformed| {
         let is_truncated = malformed.column > text.trim_end().len();
-        let hint = if is_truncated { "; a command stands whole in one line" } else { "" };
+        let hint = if is_truncated { "; a command must be on a single line" } else { "" };
         Path::Root.error(format!("{malformed}{hint}"))
     })?;
     let is_decision = matches!(&json, Json::Object(fields) if line::is_decision(fields));

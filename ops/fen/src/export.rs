@@ -65,7 +65,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         (ExportKind::Customers, false) => write_customers,
         (ExportKind::Loans | ExportKind::Instalments | ExportKind::Deposits | ExportKind::Customers, true) => {
             let message = "--spreadsheet is for transfers and accounts";
-            return Err(Failure::usage(message).help("`fen portfolio` and `fen loan` show loans to people"));
+            return Err(Failure::usage(message).help("`fen portfolio` and `fen loan` show loans in a readable form"));
         }
     };
     let written = write(&arguments.selection, arguments.out.as_deref()).map_err(|error| failure(&error))?;

@@ -156,7 +156,7 @@ async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Ex
         for message in changes {
             remaining -= 1;
             let change = fen_api::feed::change(message)
-                .map_err(|reason| Failure::unreachable(format!("a change cannot be read: {reason}")))?;
+                .map_err(|reason| Failure::unreachable(format!("cannot decode a change: {reason}")))?;
             if let Some(change) = change {
                 report::feed::change(&mut out, &message.position, &change);
             }

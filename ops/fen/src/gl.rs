@@ -80,7 +80,7 @@ fn read_chart(path: &Path) -> Result<Chart, Failure> {
     let is_csv = path.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("csv"));
     let read_failure = |error: std::io::Error| {
         Failure::unreachable(format!("{name}: {error}"))
-            .help("name the chart of accounts by --chart FILE; ops/examples/gl has two to begin with")
+            .help("specify the chart of accounts with --chart FILE; ops/examples/gl has two examples")
     };
     let chart = if is_csv {
         Chart::parse_csv(&name.to_string(), &std::fs::read(path).map_err(read_failure)?)

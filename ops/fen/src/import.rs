@@ -130,7 +130,7 @@ impl Arguments {
             return Ok((self.books()?, None));
         }
         let temp_directory = tempfile::tempdir()
-            .map_err(|error| Failure::unreachable(format!("there is no place for a rehearsal: {error}")))?;
+            .map_err(|error| Failure::unreachable(format!("cannot create a temporary directory for the dry run: {error}")))?;
         Ok((ImportTarget(Arc::new(open(temp_directory.path())?)), Some(temp_directory)))
     }
 }
@@ -146,7 +146,7 @@ fn without_mapping(arguments: &Arguments, original_name: Option<&Path>, json: bo
     for path in &arguments.files {
         let kind = exported::detect_kind(path)?.ok_or_else(|| {
             let path = path.display();
-            Failure::usage(format!("{path}: --map is missing: nothing says what the columns mean"))
+            Failure::usage(format!("{path}: --map is required to define what the columns mean"))
                 .help(format!("`fen import --guess {path}` proposes a mapping"))
         })?;
         files.push((kind, path.clone()));
@@ -175,7 +175,7 @@ fn copy_pipes(files: &[PathBuf]) -> Result<Option<(TempDir, Vec<PathBuf>)>, Fail
     if !files.iter().any(is_pipe) {
         return Ok(None);
     }
-    let copy_error = |error| Failure::unreachable(format!("there is no place for what the pipe says: {error}"));
+    let copy_error = |error| Failure::unreachable(format!("cannot copy the pipe to a temporary file: {error}"));
     let temp_directory = tempfile::tempdir().map_err(copy_error)?;
     let mut paths = Vec::with_capacity(files.len());
     for (path, number) in files.iter().zip(1..) {
@@ -284,7 +284,7 @@ fn imports_directory(data: Option<&Path>) -> Result<Option<PathBuf>, Failure> {
     let Some(data) = data else { return Ok(None) };
     let imports = data.join("imports");
     fs::create_dir_all(&imports)
-        .map_err(|error| Failure::unreachable(format!("{}: cannot be made: {error}", imports.display())))?;
+        .map_err(|error| Failure::unreachable(format!("{}: cannot be created: {error}", imports.display())))?;
     Ok(Some(imports))
 }
 

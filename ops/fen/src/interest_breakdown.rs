@@ -59,7 +59,7 @@ impl InterestArguments {
             return Ok(Exit::Done);
         }
         let mut out = translate!(
-            "account {} in {}, product {}, days counted by {}\n",
+            "account {} in {}, product {}, day count {}\n",
             name,
             report.currency,
             report.product_id,
@@ -103,7 +103,7 @@ fn describe_posting(posting: &InterestPosting, report: &InterestReport) -> Strin
     let status = match posting.interest {
         Some(posted) if posted == interest => translate!("{}, posted on {}", money(posted), on),
         Some(posted) => translate!(
-            "{}; posted on {} were {}, as other terms or value dates held then",
+            "{}; the amount posted on {} was {}, because different terms or value dates applied then",
             money(interest),
             on,
             money(posted)
@@ -179,7 +179,7 @@ pub(crate) fn failure(error: InterestError) -> Failure {
     match error {
         InterestError::Books(error) => Failure::from(error),
         error @ InterestError::NotADeposit => {
-            Failure::rejected(error.to_string()).help("`fen deposit open` makes it one")
+            Failure::rejected(error.to_string()).help("`fen deposit open` makes the account a deposit")
         }
         error @ InterestError::Terms(_) => Failure::rejected(error.to_string()),
     }

@@ -166,16 +166,16 @@ fn amounts(loan: &LoanResponse) -> Vec<(&'static str, Minor)> {
         ("past due", loan.overdue.total()),
         (sense("paid (on a loan)"), loan.paid.total()),
         ("owed to the customer", loan.overpaid),
-        ("settles it today", loan.payoff),
+        ("settlement amount today", loan.payoff),
     ]);
     let future_charges = loan.future_charges().filter(|future_charges| future_charges.0 != 0);
-    amounts.extend(future_charges.map(|future_charges| ("interest and fees to come", future_charges)));
+    amounts.extend(future_charges.map(|future_charges| ("future interest and fees", future_charges)));
     if let Some(written_off) = &loan.given_up {
         amounts.extend([
-            ("principal given up", written_off.principal),
-            ("interest given up", written_off.interest),
-            ("fees given up", written_off.fees),
-            ("penalties given up", written_off.penalties),
+            ("principal written off", written_off.principal),
+            ("interest written off", written_off.interest),
+            ("fees written off", written_off.fees),
+            ("penalties written off", written_off.penalties),
         ]);
     }
     amounts.extend(loan.recovered.map(|recovered| ("recovered since", recovered)));
@@ -197,11 +197,11 @@ fn format_status(loan: &LoanResponse) -> String {
     let written_off = loan
         .given_up_on
         .as_ref()
-        .map(|on| if is_written_off { translate!(" on {}", on) } else { translate!(", given up on {}", on) });
+        .map(|on| if is_written_off { translate!(" on {}", on) } else { translate!(", written off on {}", on) });
     let written_off = written_off.unwrap_or_default();
     let days = translate(if loan.state == "written_off" { "days past due then" } else { "days past due" });
     let watch_list = loan.watched_until.as_ref();
-    let watch_list = watch_list.map(|until| translate!(", watched until {} as it was spread anew", until));
+    let watch_list = watch_list.map(|until| translate!(", on the watch list until {} after rescheduling", until));
     translate!(
         "{}{}: {} {}, {}, stage {}{}{}",
         i18n::display_name(&loan.state),
@@ -223,7 +223,7 @@ fn format_instalments(loan: &LoanResponse, money: impl Fn(Minor) -> String) -> S
         ("interest", true, |row| row.due.interest),
         ("fees", true, |row| row.due.fees),
         ("penalties", true, |row| row.due.penalties),
-        ("borne by others", false, |row| row.subsidised),
+        ("subsidised", false, |row| row.subsidised),
         ("waived", false, |row| row.waived.total()),
         ("written off", false, |row| row.written_off.total()),
         (sense("paid (on a loan)"), true, |row| row.paid.total()),

@@ -92,7 +92,7 @@ mod sent {
             return Ok((None, TraceGuard {}));
         }
         Err(Failure::usage("--traces: this build sends none")
-            .help("install Fen's package, or build with --features traces"))
+            .help("install the Fen package, or build with --features traces"))
     }
 }
 
@@ -146,7 +146,7 @@ mod sent {
             if let Err(error) = &result
                 && let Some(times) = self.repeats.0.count(String::new())
             {
-                tracing::warn!(fault = %error, times, "traces are lost: the collector does not take them");
+                tracing::warn!(fault = %error, times, "dropping traces: export to the collector failed");
             }
             result
         }
@@ -167,7 +167,7 @@ mod sent {
             return Err(Failure::usage(format!(
                 "--traces {address}: not an address like http://127.0.0.1:4317"
             ))
-            .help("name a collector on this machine, which may send them on by TLS"));
+            .help("specify a collector on this machine, which can forward the traces over TLS"));
         }
         let exporter =
             opentelemetry_otlp::SpanExporter::builder().with_tonic().with_endpoint(address).build();

@@ -122,7 +122,7 @@ fn to_text(model: &Model, saved_path: Option<&Path>) -> String {
     let rows = features.iter().take(LISTED_MAX).map(|feature| {
         let values = match (&feature.kind, feature.training_range) {
             (FeatureKind::OneOf(values), _) => abbreviated(values),
-            (FeatureKind::Code, _) => "code of a category".to_owned(),
+            (FeatureKind::Code, _) => "category code".to_owned(),
             (FeatureKind::Number, Some((low, high))) => format!("{low} to {high} in training"),
             (FeatureKind::Number, None) => "number".to_owned(),
         };
@@ -135,7 +135,7 @@ fn to_text(model: &Model, saved_path: Option<&Path>) -> String {
         writeln!(out, "  and {more} more; --json lists them all").expect("writing to a string cannot fail");
     }
     if let Some(saved_path) = saved_path {
-        writeln!(out, "\nkept as {}", saved_path.display()).expect("writing to a string cannot fail");
+        writeln!(out, "\nsaved as {}", saved_path.display()).expect("writing to a string cannot fail");
     }
     out
 }

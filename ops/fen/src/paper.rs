@@ -168,7 +168,7 @@ fn month(text: &str) -> Result<(Day, Day), String> {
 
 fn language(text: &str) -> Result<Language, String> {
     Language::from_tag(text)
-        .ok_or_else(|| translate!("'{}' is no language that papers are written in: en or zh", text))
+        .ok_or_else(|| translate!("'{}' is not a supported document language: use en or zh", text))
 }
 
 fn failure(error: DocumentError) -> Failure {
@@ -223,7 +223,7 @@ impl DocumentContext {
         write_atomically(out, |out| {
             out.write_all(&bytes)
                 .and_then(|()| out.flush())
-                .map_err(|error| Failure::unreachable(translate!("the paper cannot be written: {}", error)))
+                .map_err(|error| Failure::unreachable(translate!("the document cannot be written: {}", error)))
         })?;
         Ok(bytes)
     }
@@ -259,7 +259,7 @@ fn write_document(
     let format = match extension {
         None => DocumentFormat::Pdf,
         Some(extension) => DocumentFormat::from_extension(&extension)
-            .ok_or_else(|| Failure::usage(translate!("papers are .pdf or .csv, not .{}", extension)))?,
+            .ok_or_else(|| Failure::usage(translate!("the output file must end in .pdf or .csv, not .{}", extension)))?,
     };
     let context = DocumentContext::open(&to.look)?;
     let document = build(&context.source()).map_err(failure)?;
@@ -279,8 +279,8 @@ fn require_period_ended(context: &DocumentContext, last: Option<Day>) -> Result<
     let today = context.books.day_end_status()?.business_date.unwrap_or_else(calendar::today);
     match last.filter(|last| last.number() >= today.get()) {
         None => Ok(()),
-        Some(last) => Err(Failure::rejected(translate!("{} is not over, and statements are sent once", last))
-            .help("`fen day-end status` tells the business date; without --mail they are only written")),
+        Some(last) => Err(Failure::rejected(translate!("{} is not closed yet, and statements are sent only once", last))
+            .help("`fen day-end status` shows the business date; without --mail the statements are only written")),
     }
 }
 

@@ -42,7 +42,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if let Some(product_id) = arguments.product {
         portfolio.products.retain(|product| product.product_id == product_id);
         if portfolio.products.is_empty() {
-            return Err(Failure::rejected(translate!("there is no product {}", product_id)));
+            return Err(Failure::rejected(translate!("product {} does not exist", product_id)));
         }
     } else {
         models = models::fetch(books.as_ref())?;
@@ -60,7 +60,7 @@ fn to_text(portfolio: &Portfolio) -> String {
     if portfolio.products.is_empty() {
         return translate!("There are no products.\n");
     }
-    let as_of = portfolio.as_of.map_or_else(|| translate!("no day yet"), date);
+    let as_of = portfolio.as_of.map_or_else(|| translate!("no business date yet"), date);
     let is_single = portfolio.products.len() == 1;
     let (listed, unused): (Vec<_>, Vec<_>) =
         portfolio.products.iter().partition(|product| is_single || is_used(product));
@@ -90,7 +90,7 @@ fn product_text(product: &ProductPortfolio) -> String {
         ("loans drawn", count(product.drawn_loans)),
         ("  open", count(product.open.loans)),
         ("  paid", count(product.closed)),
-        ("  given up", count(product.given_up.loans)),
+        ("  written off", count(product.given_up.loans)),
         ("  sold", count(product.sold.loans)),
         ("borrowers", count(product.borrowers)),
         ("approved, not drawn", count(product.approved)),
@@ -101,7 +101,7 @@ fn product_text(product: &ProductPortfolio) -> String {
         ("non-accrual", money(product.non_accrual.principal)),
         ("provisions", money(product.open.provision)),
         ("first-time borrowers' share", ratio(product.first_time_drawn, product.drawn)),
-        ("principal given up", money(product.given_up.principal)),
+        ("principal written off", money(product.given_up.principal)),
         ("recovered", money(product.recovered)),
         ("principal sold", money(product.sold.principal)),
         ("subsidies billed", money(product.subsidy_billed)),

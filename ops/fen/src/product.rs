@@ -84,8 +84,8 @@ fn warning(product: &Value) -> Option<&'static str> {
     let has = |name: &str| !product[name].is_null();
     let lacks_rate_period = (has("rate_min") || has("rate_max")) && !has("rate_per");
     lacks_rate_period.then_some(
-        "rate_min and rate_max don't say whether they are by the year or by the day, so a loan at 12 % a day passes as one at \
-         12 % a year does; add rate_per = \"year\" or rate_per = \"day\"",
+        "rate_min and rate_max do not specify whether they are annual or daily, so a loan at 12 % a \
+         day is accepted just like one at 12 % a year; add rate_per = \"year\" or rate_per = \"day\"",
     )
 }
 
@@ -103,8 +103,8 @@ fn describe_omitted_terms(fields: &Value) -> String {
         }
     };
     let assignment = |term: &Term| format!("{} = {}", term.name, show::value(term));
-    line("not stated, so taken by default", &by_default, assignment)
-        + &line("left to each loan", &per_loan, show::describe_per_loan_term)
+    line("not specified, so the default applies", &by_default, assignment)
+        + &line("set by each loan", &per_loan, show::describe_per_loan_term)
 }
 
 /// Reads a product file. Its dates may be quoted or unquoted.
@@ -134,7 +134,7 @@ fn dates_as_text(value: Value) -> Value {
 fn status(file: &Path, reply: &str) -> Result<ProductStatus, Failure> {
     let name = file.display();
     let reply: Value = serde_json::from_str(reply).map_err(|error| {
-        Failure::unreachable(translate!("{}: the answer cannot be read: {}", name, error))
+        Failure::unreachable(translate!("{}: cannot parse the response: {}", name, error))
     })?;
     if let Some(error) = reply.get("error") {
         let text = |field: &str| error[field].as_str().unwrap_or_default().to_owned();
@@ -151,7 +151,7 @@ fn status(file: &Path, reply: &str) -> Result<ProductStatus, Failure> {
         Some(status @ (ProductStatus::Created | ProductStatus::Exists)) => Ok(status),
         Some(status) => Err(Failure::rejected(format!("{name}: {status_name}")).help(status.help())),
         None => Err(Failure::unreachable(translate!(
-            "{}: the answer is {}, which this fen does not know",
+            "{}: the response status {} is unknown to this version of fen",
             name,
             format_args!("{status_name:?}")
         ))),
@@ -160,8 +160,8 @@ fn status(file: &Path, reply: &str) -> Result<ProductStatus, Failure> {
 
 fn describe_outcome(file: &Path, status: ProductStatus, location: &ExecLedger) -> String {
     let outcome = match (location.is_memory(), status) {
-        (true, _) => "is right; it was only checked, as no books were named",
-        (false, ProductStatus::Exists) => "was in force already, just so",
+        (true, _) => "is valid; it was only checked, because no ledger was specified",
+        (false, ProductStatus::Exists) => "was already in force, unchanged",
         (false, _) => "is in force",
     };
     format!("{} {}\n", file.display(), translate(outcome))

@@ -62,13 +62,13 @@ fn read(path: &Path) -> Result<String, Failure> {
     let failure = |cause: &dyn std::fmt::Display| Failure::unreachable(format!("{}: {cause}", path.display()));
     let size = std::fs::metadata(path).map_err(|error| failure(&error))?.len();
     if size > FILE_BYTES_MAX {
-        return Err(Failure::rejected(format!("{}: {size} bytes are too many for a proof", path.display())));
+        return Err(Failure::rejected(format!("{}: {size} bytes is too large for a proof", path.display())));
     }
     let bytes = std::fs::read(path).map_err(|error| failure(&error))?;
     String::from_utf8(bytes).map_err(|error| {
         let text = &error.as_bytes()[..error.utf8_error().valid_up_to()];
         let line = text.split(|byte| *byte == b'\n').count();
-        Failure::rejected(format!("{}: line {line}: a byte of it is not text", path.display()))
+        Failure::rejected(format!("{}: line {line}: invalid UTF-8", path.display()))
     })
 }
 

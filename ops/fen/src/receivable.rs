@@ -171,7 +171,7 @@ fn confirm(options: &Confirm, json: bool) -> Result<Exit, Failure> {
         money(ledger, amount),
         print::id(*supplier),
         due,
-        next_step("to look at it", &format!("receivable show {name}"), books)
+        next_step("to view it", &format!("receivable show {name}"), books)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -182,7 +182,7 @@ fn look_up(connection: &dyn Connection, receivable: u128) -> Result<Option<Recei
 
 fn require_receivable(connection: &dyn Connection, receivable: u128) -> Result<ReceivableResponse, Failure> {
     look_up(connection, receivable)?.ok_or_else(|| {
-        Failure::rejected(translate!("there is no receivable {}", print::id(receivable)))
+        Failure::rejected(translate!("receivable {} does not exist", print::id(receivable)))
             .help("`fen receivable list ACCOUNT` lists what an account owes and holds")
     })
 }
@@ -241,8 +241,8 @@ fn sell(options: &Sell, json: bool) -> Result<Exit, Failure> {
 fn days_left(connection: &dyn Connection, document: &ReceivableResponse) -> Result<u128, Failure> {
     let today = connection.day_end_status()?.business_date;
     let today = today.and_then(|date| Day::from_number(date.get())).ok_or_else(|| {
-        Failure::rejected("the bank has no business date yet, from which a discount runs")
-            .help("state --price, or close a day by `fen day-end run`")
+        Failure::rejected("the ledger has no business date yet from which to calculate the discount")
+            .help("specify --price, or close a day with `fen day-end run`")
     })?;
     let due = Day::parse(&document.due_on).unwrap_or(today);
     Ok(u128::try_from(today.days_until(due)).unwrap_or(0))
@@ -258,7 +258,7 @@ fn discounted(amount: u128, rate: Percent, days: u128) -> Result<u128, Failure> 
         .and_then(|numerator| numerator.checked_add(denominator / 2))
         .map(|numerator| numerator / denominator);
     discount.and_then(|discount| amount.checked_sub(discount)).filter(|price| *price > 0).ok_or_else(|| {
-        Failure::rejected("the discount leaves nothing to pay").help("state a lower --rate, or --price")
+        Failure::rejected("the discount leaves nothing to pay").help("specify a lower --rate, or --price")
     })
 }
 
@@ -276,7 +276,7 @@ fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exi
     let ledger = document.ledger;
     let money = |minor: Minor<u128>| print::unsigned_money(ledger, minor.0);
     let penalty = document.penalty_rate.as_ref();
-    let penalty = penalty.map_or(String::new(), |rate| translate!("; {} % a year on what is late", rate));
+    let penalty = penalty.map_or(String::new(), |rate| translate!("; {} % a year on late payments", rate));
     let headline = translate!(
         "receivable {}: {} owes {} {}, due on {}{}\n{}\n\n",
         print::id(receivable),
@@ -293,7 +293,7 @@ fn show(receivable: u128, connection: &dyn Connection, json: bool) -> Result<Exi
             display_id(&holding.account_id),
             money(holding.amount),
             recourse.join(", "),
-            translate(if holding.under_way { "payment under way" } else { "" }).to_owned(),
+            translate(if holding.under_way { "payment in flight" } else { "" }).to_owned(),
         ]
     });
     let held = if document.holdings.is_empty() {
@@ -352,7 +352,7 @@ fn list(account: u128, connection: &dyn Connection, json: bool) -> Result<Exit, 
         return Ok(Exit::Done);
     }
     if documents.is_empty() {
-        print_stdout(&translate!("Account {} owes and holds no receivable.\n", print::id(account)))?;
+        print_stdout(&translate!("Account {} neither owes nor holds any receivable.\n", print::id(account)))?;
         return Ok(Exit::Done);
     }
     let account_id = account.to_string();

@@ -1,7 +1,7 @@
 //! `fen relay`: executes the `fen-relay` program. It is built and installed separately, so that users who
 //! need no events incur no cost for them.
 
-#[allow(dead_code, reason = "`fen-relay` reads what they say; here they are for the help and the manual")]
+#[allow(dead_code, reason = "`fen-relay` reads these arguments; here they only feed the help and the manual")]
 #[path = "../../relay/src/arguments.rs"]
 mod arguments;
 
@@ -26,8 +26,9 @@ pub(crate) fn run() -> Result<Exit, Failure> {
     }
     let error = Command::new(&program).args(arguments).exec();
     Err(if error.kind() == io::ErrorKind::NotFound {
-        Failure::unreachable("the relay is a program of its own, fen-relay, and it is neither beside fen nor on the PATH").help(
-            "build it with `cargo build --release -p fen-relay`, for Apache Kafka with `--features kafka`, and put it beside fen",
+        Failure::unreachable("the relay is a separate program, fen-relay, which was found neither next to fen nor on the PATH").help(
+            "build it with `cargo build --release -p fen-relay` (add `--features kafka` for Apache \
+             Kafka), and install it next to fen",
         )
     } else {
         Failure::unreachable(format!("{}: {error}", program.display()))

@@ -22,8 +22,8 @@ use serde_json::{Map, Value, json};
   fen rule show 5001 --data ./books
   fen rule end 5001 --data ./books
 
-A payment that breaks the rule is refused, with the condition that it breaks; see docs/accounts.md.
-Exit codes: 0 done, 1 refused, 3 the books cannot be opened.")]
+A payment that violates the rule is rejected, naming the violated condition; see docs/accounts.md.
+Exit codes: 0 done, 1 rejected, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     act: RuleCommand,
@@ -90,7 +90,7 @@ struct Set {
   fen hold place 1001 --reference 20260817 --data ./books
 
 `fen rule show` lists an account's holds.
-Exit codes: 0 done, 1 refused, 3 the books cannot be opened.")]
+Exit codes: 0 done, 1 rejected, 3 the ledger cannot be opened.")]
 pub(crate) struct Hold {
     #[command(subcommand)]
     act: HoldCommand,
@@ -136,7 +136,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let connection = books.open()?;
             let event = json!({"account_id": account.to_string()});
             let outcome = send(connection.as_ref(), &json!({"op": "end_rule", "events": [event]}))?;
-            let message = translate!("The money of account {} may be spent on anything.", print::id(*account));
+            let message = translate!("Removed the spending rule of account {}.", print::id(*account));
             print_outcome(&outcome, &[("account_id", *account)], &message, json)
         }
         RuleCommand::Show(AccountArguments { account, books }) => show(*account, books.open()?.as_ref(), json),
@@ -171,15 +171,15 @@ fn set(request: &Set, json: bool) -> Result<Exit, Failure> {
     });
     let mut event = without_nulls(rule);
     if event.as_object().is_none_or(Map::is_empty) {
-        return Err(Failure::usage("the rule states nothing").help(
-            "say whom the account may pay, when or how much; `fen rule end` lets it pay everything again",
+        return Err(Failure::usage("the rule has no conditions").help(
+            "specify allowed payees, dates or amounts; use `fen rule end` to remove all restrictions",
         ));
     }
     event["account_id"] = json!(id.to_string());
     let outcome = send(connection.as_ref(), &json!({"op": "set_rule", "events": [event]}))?;
     let name = print::id(*id);
-    let next = next_step("to look at it", &format!("rule show {name}"), books);
-    let message = translate!("Account {} pays by this rule from now on.\n{}", name, next);
+    let next = next_step("to view it", &format!("rule show {name}"), books);
+    let message = translate!("The spending rule now applies to account {}.\n{}", name, next);
     print_outcome(&outcome, &[("account_id", *id)], &message, json)
 }
 
@@ -198,19 +198,20 @@ pub(crate) fn hold(arguments: &Hold, json: bool) -> Result<Exit, Failure> {
         HoldCommand::Place { released_by, .. } => (
             "hold",
             json!({"amount": minor, "released_by": id_strings(released_by)}),
-            translate!("{} of account {} is held.", formatted_amount.unwrap_or_else(|| translate!("Everything")), name),
+            translate!("{} in account {} is on hold.", formatted_amount.unwrap_or_else(|| translate!("Everything")), name),
         ),
         HoldCommand::Release { by, .. } => {
-            let exception = formatted_amount.map(|left| translate!(" but {}", left)).unwrap_or_default();
+            let exception = formatted_amount.map(|left| translate!(" except {}", left)).unwrap_or_default();
             let held = translate!("Hold {} of account {}", print::id(reference), name);
             let message = match by {
                 Some(by) => translate!(
-                    "{}: {} releases all{}. It may be spent once everybody named has said the same.",
+                    "{}: {} agrees to release all funds{}. They become available once all named \
+                     parties have agreed.",
                     held,
                     print::id(*by),
                     exception
                 ),
-                None => translate!("{}: all{} may be spent again.", held, exception),
+                None => translate!("{}: released all funds{}.", held, exception),
             };
             ("release", json!({"left": minor, "by": by.map(|by| by.to_string())}), message)
         }
@@ -219,7 +220,7 @@ pub(crate) fn hold(arguments: &Hold, json: bool) -> Result<Exit, Failure> {
     event["account_id"] = json!(target.account.to_string());
     event["reference"] = json!(reference.to_string());
     let outcome = send(connection.as_ref(), &json!({"op": op, "events": [event]}))?;
-    let next = next_step("to see what is held", &format!("rule show {name}"), &target.books);
+    let next = next_step("to list the holds", &format!("rule show {name}"), &target.books);
     print_outcome(&outcome, &[("account_id", target.account)], &format!("{message}\n{next}"), json)
 }
 
@@ -232,7 +233,7 @@ fn show(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failu
     }
     let name = print::id(id);
     let Some(AgreementsResponse { rule, holds, .. }) = agreements else {
-        print_stdout(&translate!("Account {} has no rule, and nothing of it is held.\n", name))?;
+        print_stdout(&translate!("Account {} has no spending rule and no holds.\n", name))?;
         return Ok(Exit::Done);
     };
     let money = |minor: u128| print::unsigned_money(ledger, minor);
@@ -241,15 +242,15 @@ fn show(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failu
     let rows = rule.map(|rule| {
         let codes = rule.payee_codes.iter().map(ToString::to_string).collect();
         [
-            ("pays accounts", join_list(rule.payees.iter().map(format_id).collect())),
-            ("pays accounts of code", join_list(codes)),
+            ("allowed payees", join_list(rule.payees.iter().map(format_id).collect())),
+            ("allowed payee codes", join_list(codes)),
             (sense("from (a date)"), rule.from),
             ("until", rule.until),
-            ("at most a payment", rule.payment_max.map(|limit| money(limit.0))),
-            ("at most a day", rule.day_max.map(|limit| money(limit.0))),
-            ("at most in all", rule.total_max.map(|limit| money(limit.0))),
-            ("payments at most", rule.payments_max.map(|limit| limit.to_string())),
-            ("the rest goes to", rule.rest_to.as_ref().map(format_id)),
+            ("limit per payment", rule.payment_max.map(|limit| money(limit.0))),
+            ("limit per day", rule.day_max.map(|limit| money(limit.0))),
+            ("total limit", rule.total_max.map(|limit| money(limit.0))),
+            ("maximum payments", rule.payments_max.map(|limit| limit.to_string())),
+            ("remainder goes to", rule.rest_to.as_ref().map(format_id)),
             ("spent", Some(money(rule.spent.0))),
             ("payments", Some(rule.payments.to_string())),
         ]
@@ -259,8 +260,8 @@ fn show(id: u128, connection: &dyn Connection, json: bool) -> Result<Exit, Failu
     let holds = holds.iter().map(|held| {
         let amount = held.minor().map_or_else(|| translate!("everything"), money);
         let awaiting = join_list(held.waits_for.iter().map(format_id).collect());
-        let awaiting = awaiting.map(|names| translate!(", waits for {}", names)).unwrap_or_default();
-        vec![translate!("held under {}", format_id(&held.reference)), amount + &awaiting]
+        let awaiting = awaiting.map(|names| translate!(", awaiting agreement of {}", names)).unwrap_or_default();
+        vec![translate!("hold {}", format_id(&held.reference)), amount + &awaiting]
     });
     let columns = [print::Column::Text(""), print::Column::Text("")];
     let title = translate!("account {} in {}\n\n", name, print::currency(ledger));

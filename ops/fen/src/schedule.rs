@@ -47,7 +47,7 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let text = read_terms()?;
     let json = parse(&text).map_err(|malformed| {
         Failure::rejected(translate!("the terms are {}", malformed.display_with_line(&text)))
-            .help("`fen schedule --help` shows terms")
+            .help("`fen schedule --help` shows example terms")
     })?;
     let (terms, currency) = terms(&json).map_err(|invalid| invalid_terms(&invalid))?;
     let schedule = schedule(&terms)
@@ -77,7 +77,7 @@ pub(crate) fn read_terms() -> Result<String, Failure> {
 
 fn invalid_terms(invalid: &FieldError) -> Failure {
     let location = if invalid.field.is_empty() { translate("the terms") } else { invalid.field.as_str() };
-    Failure::rejected(format!("{location}: {}", invalid.reason)).help("`fen schedule --help` names every field")
+    Failure::rejected(format!("{location}: {}", invalid.reason)).help("`fen schedule --help` lists all fields")
 }
 
 fn json_line(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> String {
@@ -134,7 +134,7 @@ fn table(schedule: &Schedule, currency: Currency, cost: Option<AnnualCost>) -> S
     });
     let cost = cost.map_or_else(String::new, |cost| translate!(", annualised cost {} %", cost));
     let totals = translate!(
-        "\n  {}: interest {}, to be paid {}{}\n",
+        "\n  {}: interest {}, total payable {}{}\n",
         currency,
         money(schedule.total_interest),
         money(schedule.total),

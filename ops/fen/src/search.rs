@@ -29,8 +29,8 @@ use fen_terms::Day;
 A range is LOW..HIGH (both inclusive), LOW.., ..HIGH or one value. Amounts are in minor units. If there are more results, the page ends with a cursor
 for --after.
 
-On a cluster a payment between two shards is shown once, from payer to payee. Exits 1 if part of the history is damaged: it is named, and the rest is
-searched.")]
+On a cluster a cross-shard payment is shown once, from payer to payee. Exits 1 if part of the history is corrupt: that part is reported, and the
+rest is searched.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     what: SearchCommand,
@@ -316,7 +316,7 @@ fn flag_names<T: Copy>(names: &[(&'static str, T)], has: impl Fn(T) -> bool) -> 
 fn print_table(columns: &[Column], rows: Vec<Vec<String>>, next: Option<String>) -> Result<(), Failure> {
     let mut out = if rows.is_empty() { translate!("nothing found\n") } else { print::table(columns, rows) };
     if let Some(next) = next {
-        out += &translate!("the next page: --after {}\n", next);
+        out += &translate!("next page: --after {}\n", next);
     }
     print_stdout(&out)
 }

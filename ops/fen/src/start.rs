@@ -68,7 +68,7 @@ pub(crate) struct Arguments {
 pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     let from_environment = std::env::var("FEN_LOG").ok().map(|level| Level::from_str(&level, true));
     let level = arguments.log.map(Ok).or(from_environment).transpose();
-    let level = level.map_err(|_| Failure::usage("FEN_LOG: error, warn, info, debug or trace"))?;
+    let level = level.map_err(|_| Failure::usage("FEN_LOG must be error, warn, info, debug or trace"))?;
     let config = Config::read(&arguments.config).map_err(|error| Failure::usage(error.to_string()))?;
     let from_environment = std::env::var("FEN_TRACES").ok().filter(|address| !address.is_empty());
     let traces = arguments.traces.clone().or(from_environment);
@@ -85,12 +85,12 @@ fn warn_if_world_accessible(data: &Path) {
     use std::os::unix::fs::PermissionsExt as _;
     let is_world_accessible = std::fs::metadata(data).is_ok_and(|metadata| metadata.permissions().mode() & 0o007 != 0);
     if is_world_accessible {
-        tracing::warn!(folder = %data.display(), "everybody on this machine can read the node's books: chmod o= FOLDER");
+        tracing::warn!(folder = %data.display(), "the node's data directory is accessible to all users: run chmod o= FOLDER");
     }
 }
 
 async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Result<Exit, Failure> {
-    let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("signals: {error}")));
+    let listen = |kind| signal(kind).map_err(|error| Failure::unreachable(format!("cannot install signal handlers: {error}")));
     // Install this handler first: an unhandled SIGHUP would terminate a node that is still loading its
     // ledger.
     let mut hangups = listen(SignalKind::hangup())?;
@@ -103,7 +103,7 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
             // The error message already includes the remedy.
             failure
         } else {
-            failure.help("is another node running on this folder or these addresses?")
+            failure.help("is another node using this directory or these addresses?")
         }
     })?;
     node.set_config_file(file.clone());
@@ -131,15 +131,15 @@ async fn serve(config: Config, file: PathBuf, until_stdin_closes: bool) -> Resul
         () = node.restart_requested() => true,
         reason = node.failed() => {
             let includes_remedy = reason.contains("replace-node");
-            let failure = Failure::unreachable(format!("the node stops: {reason}"));
+            let failure = Failure::unreachable(format!("the node is stopping: {reason}"));
             return Err(if includes_remedy {
                 failure
             } else {
-                failure.help("see to the disk, then start it again; it recovers what was durable")
+                failure.help("check the disk, then restart the node; it recovers all durable data")
             });
         }
     };
-    tracing::info!("{node_label} is told to stop");
+    tracing::info!("{node_label} is shutting down");
     log::mark_stopping();
     node.transfer_leaderships().await;
     node.stop().await;
@@ -156,14 +156,14 @@ fn reload(node: &Node, file: &Path) {
         Ok(config) => {
             let needs_restart = node.reload(config);
             tracing::info!(
-                "the configuration was read again: certificates and limits for clients are in force"
+                "configuration reloaded: certificates and client limits are applied"
             );
             if !needs_restart.is_empty() {
-                tracing::warn!("from the next start on count: {}", needs_restart.join("; "));
+                tracing::warn!("these changes take effect after a restart: {}", needs_restart.join("; "));
             }
         }
         Err(error) => {
-            tracing::error!(fault = %error, "the configuration cannot be used; that of before stays in force");
+            tracing::error!(fault = %error, "invalid configuration; keeping the previous one");
         }
     }
 }
@@ -172,7 +172,7 @@ fn reload(node: &Node, file: &Path) {
 /// failure.
 fn exec_installed_binary() -> Failure {
     use std::os::unix::process::CommandExt as _;
-    let restart_failure = |error: std::io::Error| Failure::unreachable(format!("the node cannot start again: {error}"));
+    let restart_failure = |error: std::io::Error| Failure::unreachable(format!("cannot restart the node: {error}"));
     let program = match std::env::current_exe() {
         Ok(program) => program,
         Err(error) => return restart_failure(error),

@@ -32,7 +32,7 @@ use fen_workflows::files::reason;
 
 A balance is credits minus debits, marked Cr or Dr. Amounts in brackets are reserved or released, and do not change it. Payments from payment files are
 shown with the payee's name and remittance information. For one of the bank's own accounts, a cluster shows all shards together.
-Exits 1 if part of the history is damaged: it is named, and the rest is printed.")]
+Exits 1 if part of the history is corrupt: that part is reported, and the rest is printed.")]
 pub(crate) struct Arguments {
     /// The account: decimal, 0x hexadecimal or a UUID.
     #[arg(required_unless_present = "loan", conflicts_with = "loan", value_parser = id)]
@@ -124,7 +124,7 @@ impl Arguments {
 pub(crate) fn format_requester(requester: Option<&str>) -> String {
     match requester {
         None => translate!("not recorded"),
-        Some("") => translate!("nobody named"),
+        Some("") => translate!("anonymous"),
         Some(name) => name.to_owned(),
     }
 }
@@ -159,7 +159,7 @@ pub(crate) fn describe(transfer: &Transfer) -> String {
     if flags.contains(TransferFlags::PENDING) {
         translate!("reserved")
     } else if flags.contains(TransferFlags::POST_PENDING_TRANSFER) {
-        translate!("of reserved {}", print::id(transfer.pending_id.get()))
+        translate!("posts reservation {}", print::id(transfer.pending_id.get()))
     } else if flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
         translate!("released {}", print::id(transfer.pending_id.get()))
     } else {
@@ -185,7 +185,7 @@ pub(crate) fn describe(transfer: &Transfer) -> String {
 fn describe_payment(transfer: &Transfer) -> String {
     let reference = transfer.user_data_128;
     if fen_payments::ids::is_reversal(transfer) {
-        return translate!("takes back {}", print::id(reference));
+        return translate!("reverses {}", print::id(reference));
     }
     if let Some(event) = fen_ledger::receivable_posting(transfer) {
         return translate!("receivable {} {}", print::id(reference), translate(event));
@@ -208,7 +208,7 @@ fn part(account: AccountId) -> Option<&'static str> {
         "interest_receivable" | "interest_income" | "interest_accrued" | "suspense" => translate("interest"),
         "fee_receivable" | "fee_income" => translate("fees"),
         "penalty_receivable" | "penalty_income" => translate("penalties"),
-        "overpaid" => translate("paid too much"),
+        "overpaid" => translate("overpayment"),
         "recovery" => translate("recovery"),
         _ => return None,
     })
@@ -239,13 +239,13 @@ fn format_statement(
         Column::Text("value"),
         Column::Text("what"),
         Column::Text("transfer"),
-        Column::Text("with account"),
+        Column::Text("counterparty"),
         Column::Number("debit"),
         Column::Number("credit"),
         Column::Number("balance"),
     ];
     if !requester_names.is_empty() {
-        columns.push(Column::Text("asked by"));
+        columns.push(Column::Text("requested by"));
     }
     let balance_row = |name: &str, balances: Option<Balances>| {
         let mut row = vec![String::new(); columns.len()];
@@ -322,7 +322,7 @@ fn loan_statement(arguments: &Arguments, loan: u128, direction: Direction, json:
         Column::Number("amount"),
     ];
     if !requester_names.is_empty() {
-        columns.push(Column::Text("asked by"));
+        columns.push(Column::Text("requested by"));
     }
     let rows = postings.iter().enumerate().map(|(index, posting)| {
         let day = fen_book::loan::bank_days::explicit_value_date(posting);

@@ -19,7 +19,7 @@ use fen_workflows::payment;
   fen pay 1001 1002 250.00 --data ./books
   fen pay 1001 1002 250.00 --id 0198b1f0-7a4e-7000-8000-000000000005 --endpoint 127.0.0.1:7001 --certificates fen-dev
 
-With --id the command is safe to repeat. Exit codes: 0 paid, 1 refused.")]
+With --id the command is safe to repeat. Exit codes: 0 paid, 1 rejected.")]
 pub(crate) struct Pay {
     #[command(flatten)]
     payment: Payment,
@@ -88,7 +88,7 @@ pub(crate) struct Post {
 #[command(after_help = "Example:
   fen void 0198b1f0-7a4e-7000-8000-000000000005 --data ./books
 
-Exit codes: 0 released, 1 refused.")]
+Exit codes: 0 released, 1 rejected.")]
 pub(crate) struct Void {
     /// The reservation's id.
     #[arg(value_name = "RESERVATION", value_parser = id)]
@@ -103,7 +103,7 @@ pub(crate) struct Void {
   fen reverse 0198b1f0-7a4e-7000-8000-000000000005 --data ./books
 
 A payment is reversed by a second payment; statements show both. A loan event is reversed as of its own date, as if it had never happened. Safe to
-repeat. Exit codes: 0 reversed, 1 refused.")]
+repeat. Exit codes: 0 reversed, 1 rejected.")]
 pub(crate) struct Reverse {
     /// The id of the payment or loan event.
     #[arg(value_name = "ID", value_parser = id)]
@@ -123,7 +123,7 @@ pub(crate) fn pay(arguments: &Pay, json: bool) -> Result<Exit, Failure> {
         print::id(*from),
         print::id(*to),
         print::id(id),
-        next_step("to take it back", &format!("reverse {}", print::id(id)), books)
+        next_step("to reverse it", &format!("reverse {}", print::id(id)), books)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -157,7 +157,7 @@ fn transfer(
     account(connection, payment.to)?;
     let minor = amount(&payment.amount, ledger)?;
     if minor == 0 {
-        return Err(Failure::usage("the amount is nothing").help("state an amount above nothing"));
+        return Err(Failure::usage("the amount is zero").help("specify an amount greater than zero"));
     }
     let id = payment.id.unwrap_or_else(new_id);
     let payment_order = payment::PaymentOrder {
@@ -196,7 +196,7 @@ pub(crate) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
         None => reserved.amount.get(),
     };
     if minor == 0 {
-        return Err(Failure::usage("the amount is nothing").help("`fen void` releases a reservation"));
+        return Err(Failure::usage("the amount is zero").help("`fen void` releases a reservation"));
     }
     let (id, posting) = payment::post(arguments.reservation, minor);
     let outcome = require_success(order::pay(connection.as_ref(), &[posting])?)?;
@@ -209,7 +209,7 @@ pub(crate) fn post(arguments: &Post, json: bool) -> Result<Exit, Failure> {
         print::id(reserved.credit_account_id.get()),
         released,
         print::id(id),
-        next_step("to take it back", &format!("reverse {}", print::id(id)), &arguments.books)
+        next_step("to reverse it", &format!("reverse {}", print::id(id)), &arguments.books)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
@@ -234,19 +234,20 @@ pub(crate) fn reverse(arguments: &Reverse, json: bool) -> Result<Exit, Failure> 
         let (id, reversal) = payment::reverse_event(arguments.id);
         let outcome = order::execute_loan_command(connection.as_ref(), reversal)?;
         if outcome.status == UNKNOWN_EVENT {
-            return Err(Failure::rejected(translate!("there is no payment and no loan event {}", name))
+            return Err(Failure::rejected(translate!("there is no payment or loan event {}", name))
                 .help("`fen statement ACCOUNT` and `fen statement --loan LOAN` list them with their ids"));
         }
         return print_outcome(
             &require_success(outcome)?,
             &[("id", id)],
-            &translate!("Reversed {}, as of its own day.", name),
+            &translate!("Reversed {}, as of its original date.", name),
             json,
         );
     };
     if paid.flags.contains(TransferFlags::PENDING) {
         paid = payment::posted(connection.as_ref(), arguments.id)?.ok_or_else(|| {
-            Failure::rejected(translate!("{} is a reservation", name)).help(translate!("release it: fen void {}{}. Once it is paid, its payment is taken back: `fen statement` has it", name, arguments.books.arguments()))
+            Failure::rejected(translate!("{} is a reservation", name)).help(translate!("release it: fen void {}{}. If it has been posted, reverse the resulting payment, which \
+                 `fen statement` lists", name, arguments.books.arguments()))
         })?;
     }
     let (id, outcome) = payment::reverse(connection.as_ref(), &paid)?;

@@ -21,7 +21,7 @@ use fen_workflows::files::now;
   fen trial-balance --endpoint 127.0.0.1:7001 --certificates fen-dev
 
 Accounts are grouped by ledger and code, control accounts of loans by purpose.
-Exit codes: 0 debits equal credits in every ledger, 1 they do not, 3 the books cannot be opened.")]
+Exit codes: 0 debits equal credits in every ledger, 1 they do not, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
     books: LedgerArguments,
@@ -40,8 +40,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let date_label = translate(if business_date.is_some() { "business date" } else { "calendar date" });
     if let Some(requested) = as_of.filter(|requested| *requested > today) {
         let (requested, today) = (report::date(requested), report::date(today));
-        return Err(Failure::rejected(translate!("{} is still to come: the {} is {}", requested, date_label, today))
-            .help(translate!("state a day up to {}, or leave out --as-of", today)));
+        return Err(Failure::rejected(translate!("{} is in the future: the {} is {}", requested, date_label, today))
+            .help(translate!("specify a date up to {}, or omit --as-of", today)));
     }
     let lines = connection.trial_balance(as_of)?;
     let sums = report::sums(&lines);
@@ -58,7 +58,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 fn heading(as_of: Option<BusinessDate>, (date_label, today): (&str, BusinessDate)) -> String {
     match as_of.filter(|day| *day < today) {
         Some(day) => translate!("trial balance at the end of {}\n\n", report::date(day)),
-        None => translate!("trial balance as it stands, {} {}\n\n", date_label, report::date(today)),
+        None => translate!("current trial balance, {} {}\n\n", date_label, report::date(today)),
     }
 }
 

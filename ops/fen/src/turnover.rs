@@ -20,8 +20,8 @@ use fen_terms::Day;
   fen turnover --data ./books --account 1001
   fen turnover --endpoint 127.0.0.1:7001 --certificates fen-dev --from 2026-03-01 --to 2026-03-31
 
-Dates are business dates of booking. On a cluster a transfer between two shards counts once. Exits 1 if part of the history is damaged: it is named,
-and the rest is counted.")]
+Dates are business dates of booking. On a cluster a cross-shard transfer counts once. Exits 1 if part of the history is corrupt: that part is
+reported, and the rest is counted.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
     books: LedgerArguments,

@@ -20,11 +20,11 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 /// The message printed if no errors were found.
-const PASSED_MESSAGE: &str = "The books are right: every balance is the sum of its entries, debits equal credits.";
+const PASSED_MESSAGE: &str = "Verification passed: every balance is the sum of its entries, debits equal credits.";
 
 /// The advice printed if errors were found.
 const ADVICE: &str =
-    "THE BOOKS ARE NOT RIGHT. Keep this directory as it is and restore from a backup or another replica.";
+    "VERIFICATION FAILED. Keep this directory as it is and restore from a backup or another replica.";
 
 /// Check the books: recalculate all balances, and verify every invariant and checksum.
 #[derive(Args, Debug)]
@@ -34,8 +34,8 @@ const ADVICE: &str =
   fen verify --endpoint 127.0.0.1:7001 --certificates fen-dev --digests ./digests
 
 The history is also checked against its signed digests: those in the data directory, or with --endpoint those under --digests. On a cluster every
-replica of every shard checks its own books, and replicas must agree.
-Exit codes: 0 the books are right, 1 an error was found, 3 the books cannot be opened.")]
+replica of every shard checks its own ledger, and replicas must agree.
+Exit codes: 0 verification passed, 1 an error was found, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(flatten)]
     books: LedgerArguments,
@@ -70,7 +70,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 fn describe_invalid_entry(entry: &MalformedEntry) -> String {
     let MalformedEntry { index, kind, reason } = entry;
     format!(
-        "entry {index} of the log, of kind {kind}, is not a command and was refused: {reason}; send what it was to do again"
+        "log entry {index}, of kind {kind}, is not a valid command and was rejected: {reason}; \
+         resubmit the operation"
     )
 }
 
@@ -99,9 +100,10 @@ impl SkippedCommandReport {
         let location = shard.map_or_else(String::new, |shard| format!(" of shard {shard}"));
         match set_aside {
             Some(excluded) => {
-                format!("{op} in entry {entry}{location} was done without {excluded}, at which it fails: {reason}")
+                format!("{op} in entry {entry}{location} was executed without {excluded}, on which it fails: \
+                     {reason}")
             }
-            None => format!("{op} in entry {entry}{location} failed, and nothing of it was done: {reason}"),
+            None => format!("{op} in entry {entry}{location} failed and had no effect: {reason}"),
         }
     }
 }
@@ -182,7 +184,7 @@ impl VerifyReport<'_> {
         };
         let text = serde_json::to_string(&report);
         text.map(|text| text + "\n")
-            .map_err(|error| Failure::rejected(format!("the finding is not JSON: {error}")))
+            .map_err(|error| Failure::rejected(format!("cannot serialise the report as JSON: {error}")))
     }
 
     /// Formats the report. `location` is the ledger's location, and `advice` is printed if verification
@@ -210,7 +212,7 @@ impl VerifyReport<'_> {
             out.push('\n');
         }
         for command in self.skipped {
-            out.push_str("passed over: ");
+            out.push_str("skipped: ");
             out.push_str(&command.to_text());
             out.push('\n');
         }

@@ -1,6 +1,6 @@
 //! Tests what an approver sees, what the audit trail reports, and what ends when a certificate is revoked.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::bank::{Bank, CNY};
 
@@ -144,8 +144,8 @@ async fn revoking_a_certificate_ends_its_sessions() {
     let unused = bank.link("bo").await;
     let revoked = bank.fen("sun", &["cluster", "revoke", "--authority", "authority", "bo/client.pem"]);
     assert!(revoked.contains("revoked: every node refuses them"), "{revoked}");
-    assert!(!bank.page("bo", "/console/accounts/1001").contains("900,000.00"), "the login has ended");
-    assert!(bank.page("bo", &unused).contains("has been revoked"), "and so has the link");
+    assert!(!bank.page("bo", "/console/accounts/1001").contains("900,000.00"), "the session must have ended");
+    assert!(bank.page("bo", &unused).contains("has been revoked"), "the login link must be invalid too");
     let started = Instant::now();
     assert!(
         bank.fen("bo", &["account", "1001"]).contains("revoked") || started.elapsed() >= Duration::from_secs(5)

@@ -1,6 +1,6 @@
 //! Tests `fen cluster backup` and `restore` as an operator runs them.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::nodes;
 
@@ -25,19 +25,19 @@ async fn backup_restores_into_a_new_cluster() {
     assert!(output.contains(".json: "), "{output}");
     let incremental = nodes.run_ok(&["--json", "cluster", "backup", "backups", "--check", "--endpoint", &first[0]]);
     assert!(incremental.contains("\"bytes_fetched\":0"), "nothing has changed: {incremental}");
-    assert!(incremental.contains("\"checked\":true"), "its shards were held against each other: {incremental}");
+    assert!(incremental.contains("\"checked\":true"), "the shards must have been cross-checked: {incremental}");
     nodes.kill(1);
 
     nodes.write_config(2, "c0ffee");
     let same_id = nodes.run(&["cluster", "restore", "backups", "node-2.toml"]);
-    assert_eq!(same_id.status.code(), Some(1), "a new cluster has an id of its own");
+    assert_eq!(same_id.status.code(), Some(1), "a restored cluster needs a new id");
     nodes.write_config(3, "feed");
     let restored = nodes.run_ok(&["cluster", "restore", "backups", "node-3.toml"]);
     assert!(restored.contains("2 shards, on nodes [3]"), "{restored}");
     nodes.start(3);
     let restored_endpoints = nodes.endpoints(&[3]);
     // A node that has just started is not yet the leader of its shards.
-    wait_until("nothing is found wrong", async || {
+    wait_until("verification should pass", async || {
         let found = nodes.run(&["--json", "verify", "--endpoint", &restored_endpoints[0]]);
         String::from_utf8(found.stdout).unwrap().contains("\"verified\":true")
     })

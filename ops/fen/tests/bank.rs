@@ -1,7 +1,7 @@
 //! A test bank on one node with TLS and a console on loopback. Its users have roles and connect by command
 //! line, REST and browser.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::nodes::{Nodes, fen};
 

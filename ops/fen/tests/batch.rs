@@ -1,7 +1,7 @@
 //! Tests `fen batch` as a bank uses it: files are submitted, outcomes are returned, and each item is executed
 //! exactly once.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 #[path = "batch/answers.rs"]
 mod answers;
@@ -129,7 +129,7 @@ fn loan_file_is_disbursed_once_and_reported() {
     let (rules, file) = (bank.file("rules.toml", RULES), bank.file("loans.csv", LOANS));
     let submit = ["submit", text(&file), "--rules", text(&rules), "--message-id", "LOANS-1", "--by", "anna"];
     let (exit, lines) = bank.batch(&submit);
-    assert_eq!(exit, 1, "some are refused");
+    assert_eq!(exit, 1, "some items are rejected");
     assert_eq!(
         [&lines[0]["state"], &lines[0]["taken"], &lines[0]["refused"], &lines[0]["taken_sum"]],
         [&json!("done"), &json!(2), &json!(3), &json!("3000.00")]
@@ -181,7 +181,7 @@ fn loan_file_is_disbursed_once_and_reported() {
     let accounts = session.send(r#"{"op": "lookup_accounts", "ids": [1, 2, 77]}"#);
     let credits: Vec<&Value> =
         accounts["results"].as_array().unwrap().iter().map(|account| &account["credits_posted"]).collect();
-    assert_eq!(credits, ["101000", "1000", "200000"], "the account that was missing is opened");
+    assert_eq!(credits, ["101000", "1000", "200000"], "the missing account must have been opened");
     session.finish();
 }
 
@@ -245,7 +245,7 @@ fn failed_command_leaves_existing_files_intact() {
     assert!(err(&wrong_dir_output).contains("name its folder with --files"), "{}", err(&wrong_dir_output));
     assert_eq!(fs::read_to_string(&report).unwrap(), "the last one");
     assert_eq!(code(&run(&["batch", "check", text(&file), "--data", text(&missing_dir)], b"")), 3);
-    assert!(!missing_dir.exists(), "a check makes no books");
+    assert!(!missing_dir.exists(), "a check must not create a ledger");
 }
 
 fn transfers(count: u32) -> String {
@@ -279,7 +279,7 @@ fn kill_run(bank: &Bank) -> u64 {
     let mut child = fen::fen(&submit).stdout(std::process::Stdio::null()).spawn().unwrap();
     let deadline = Instant::now() + Duration::from_mins(1);
     while outcomes_in(&data) < 2_048 && child.try_wait().unwrap().is_none() {
-        assert!(Instant::now() < deadline, "nothing was done in a minute");
+        assert!(Instant::now() < deadline, "no progress within a minute");
         std::thread::yield_now();
     }
     child.kill().unwrap();
@@ -297,7 +297,7 @@ fn kill_and_resume(tamper: impl Fn(&Path)) {
     let (exit, lines) = bank.batch(&["run"]);
     assert_eq!(exit, 0);
     // The kill may have come after the run finished, in which case nothing is left to run.
-    assert!(lines.is_empty() == (stored >= u64::from(ITEM_COUNT)), "{stored} outcomes were kept");
+    assert!(lines.is_empty() == (stored >= u64::from(ITEM_COUNT)), "{stored} outcomes were stored");
     let (_, lines) = bank.batch(&["status", "MANY"]);
     assert_eq!([&lines[0]["state"], &lines[0]["taken"]], [&json!("done"), &json!(ITEM_COUNT)]);
     let mut session = bank.session();
@@ -324,7 +324,7 @@ fn large_file_needs_approval() {
     let by: Vec<&str> = submit.into_iter().chain(["--by", "anna"]).collect();
     let (exit, lines) = bank.batch(&by);
     assert_eq!((exit, &lines[0]["state"], &lines[0]["taken"]), (0, &json!("awaits_release"), &json!(0)));
-    assert!(bank.batch(&["run"]).1.is_empty(), "what awaits its release is not run");
+    assert!(bank.batch(&["run"]).1.is_empty(), "a file that awaits approval must not run");
     assert!(bank.rejection(&["release", "LARGE", "--by", "anna"]).contains("four eyes"));
     let (_, lines) = bank.batch(&["release", "LARGE", "--by", "bo"]);
     assert_eq!([&lines[0]["state"], &lines[0]["taken"]], [&json!("done"), &json!(1)]);
@@ -333,7 +333,7 @@ fn large_file_needs_approval() {
     let loan: u128 = item[0]["loan_id"].as_str().unwrap().parse().unwrap();
     assert!(
         bank.result("LARGE", "csv").contains(&format!(",0x{loan:032x},200000.00,")),
-        "the loan it opened"
+        "the result must name the new loan"
     );
 }
 
@@ -347,7 +347,7 @@ fn file_runs_under_the_rules_it_was_accepted_with() {
     let strict = bank.file("strict.toml", "[transfer]\ncode = 4\n[release]\nabove = \"1\"\n");
     let rules = bank.file("rules.toml", "[transfer]\ncode = 9\n");
     let submit = |rules| ["submit", text(&file), "--rules", text(rules), "--message-id", "PAY"];
-    assert!(bank.rejection(&submit(&strict)).contains("--by"), "it was not taken");
+    assert!(bank.rejection(&submit(&strict)).contains("--by"), "the file must not have been accepted");
     bank.batch(&submit(&rules));
     let (_, item) = bank.batch(&["item", "PAY", "P-1"]);
     assert_eq!(item[0]["transfer"]["code"], 9, "{item:?}");
@@ -441,7 +441,7 @@ fn resubmitting_a_finished_file_executes_nothing() {
     let bank = Bank::open();
     let due = bank.file("due.csv", "id,act,loan_id,debit_account,amount,currency\nR-1,repay,55,1,5.00,CNY\n");
     let submit = ["submit", text(&due), "--message-id", "EARLY"];
-    assert_eq!(bank.batch(&submit).1[0]["refused"], 1, "there is no such loan yet");
+    assert_eq!(bank.batch(&submit).1[0]["refused"], 1, "the loan does not exist yet");
     let mut session = bank.session();
     all_created(
         &session.send(
@@ -501,14 +501,14 @@ fn repayments_collect_partially_and_retry() {
     );
     session.finish();
     let lines = bank.day_end("2026-03-02");
-    assert_eq!(lines.len(), 2, "the day is closed, then what is due on the next one is done");
+    assert_eq!(lines.len(), 2, "the day is closed, then the next day's due items are executed");
     let (file, day) = (&lines[0], &lines[1]);
     assert_eq!([&file["state"], &file["taken_sum"]], [&json!("done"), &json!("110.00")]);
     assert_eq!([&day["status"], &day["business_date"]], [&json!("created"), &json!("2026-03-03")]);
     let mut session = bank.session();
     let account = session.send(r#"{"op": "lookup_accounts", "ids": [9]}"#);
     let debits = account["results"][0]["debits_posted"].as_str().unwrap().to_owned();
-    assert_eq!(debits, "55000", "the second day takes what the first one left");
+    assert_eq!(debits, "55000", "the second day collects the remainder");
     session.finish();
     assert!(bank.batch(&["run"]).1.is_empty());
 }

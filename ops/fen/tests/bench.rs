@@ -55,7 +55,7 @@ fn small_run_is_verified_and_reported() {
     assert!(std::fs::read_to_string(&page).expect("a page").contains("Verified"));
     assert_eq!(code(&run(&["verify", "--data", text(&data)], b"")), 0, "--data stays");
     let again = run(&arguments, b"");
-    assert_eq!(code(&again), 3, "books of its own");
+    assert_eq!(code(&again), 3, "a benchmark needs an empty directory");
     assert!(err(&again).contains("not empty"), "{}", err(&again));
 }
 
@@ -108,9 +108,9 @@ fn several_client_processes_pay_between_shards_and_are_verified() {
     assert_eq!(code(&output), 0, "{}{}", out(&output), err(&output));
     let report = last_line(&output);
     // A transfer that is retried after a slow response gets the status that its id already failed.
-    let rejected = report["refused"].as_object().expect("refusals by status");
+    let rejected = report["refused"].as_object().expect("rejections by status");
     let rejected: u64 = rejected.values().filter_map(Value::as_u64).sum();
-    assert!(rejected > 0, "some are refused");
+    assert!(rejected > 0, "some transfers are rejected");
     assert_eq!(report["done"].as_u64().expect("a count") + rejected, 600);
     assert_eq!((&report["verified"], &report["processes"]), (&Value::from(true), &Value::from(2)));
 }

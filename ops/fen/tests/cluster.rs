@@ -1,7 +1,7 @@
 //! A cluster of real processes on loopback. Its leader is killed, then a leader is suspended, then all nodes
 //! are killed. Every acknowledged transfer must exist exactly once.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use fen_api::{Client, ClientOptions};
 use fen_book::{Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferId};
@@ -50,7 +50,7 @@ impl Dev {
                 }
             }
         });
-        is_up.recv_timeout(Duration::from_secs(30)).expect("the cluster comes up");
+        is_up.recv_timeout(Duration::from_secs(30)).expect("the cluster starts");
         let endpoints = (0..3).map(|node| format!("127.0.0.1:{}", port + node)).collect();
         Self { process, endpoints, processes }
     }
@@ -131,7 +131,7 @@ async fn wait_for_responses(progress: &Progress, more: u64) {
             tokio::time::sleep(Duration::from_millis(1)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), waiting).await.expect("the cluster goes on answering");
+    tokio::time::timeout(Duration::from_secs(30), waiting).await.expect("the cluster keeps responding");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -171,14 +171,14 @@ async fn acknowledged_transfers_survive_kills_exactly_once() {
     dev.signal(stopped, "-STOP");
     wait_for_responses(&progress, 200).await;
     dev.signal(stopped, "-CONT");
-    eprintln!("gap after the leader was stopped: {} ms", progress.longest_gap_ms.swap(0, Ordering::Relaxed));
+    eprintln!("gap after suspending the leader: {} ms", progress.longest_gap_ms.swap(0, Ordering::Relaxed));
 
     for node in 1..=3 {
         dev.signal(node, "-KILL");
     }
     wait_for_responses(&progress, 200).await;
     eprintln!(
-        "gap after all were killed, two seconds of pause included: {} ms",
+        "gap after killing all nodes, including a two-second pause: {} ms",
         progress.longest_gap_ms.load(Ordering::Relaxed)
     );
 
@@ -191,11 +191,11 @@ async fn acknowledged_transfers_survive_kills_exactly_once() {
     for chunk in expected.chunks(4_000) {
         assert!(
             client.lookup_transfers(chunk).await.unwrap().iter().all(Option::is_some),
-            "answered, so there"
+            "every acknowledged transfer exists"
         );
     }
     let accounts = client.lookup_accounts(&[BANK, ANNA]).await.unwrap();
     let (bank, anna) = (accounts[0].unwrap(), accounts[1].unwrap());
-    assert_eq!(anna.credits_posted.get(), ids.len() as u128, "each once");
+    assert_eq!(anna.credits_posted.get(), ids.len() as u128, "every transfer is posted once");
     assert_eq!(bank.debits_posted, anna.credits_posted);
 }

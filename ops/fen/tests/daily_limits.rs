@@ -1,6 +1,6 @@
 //! A user's daily limit without approval, enforced across two shards and two nodes concurrently.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use crate::bank::{Bank, CNY, account_of};
 
@@ -117,7 +117,7 @@ async fn posted_reservations_count_once_on_any_shard() {
     let done = replies.iter().filter(|reply| reply.contains("\"created\"")).count();
     let waiting = replies.iter().filter(|reply| reply.contains("it waits as proposal")).count();
     assert_eq!((done, waiting), (3, 7), "{replies:?}");
-    assert!(reply_text(&anna, &post(3_001)).await.contains("\"exists\""), "sent again it is answered as it was");
+    assert!(reply_text(&anna, &post(3_001)).await.contains("\"exists\""), "a retry reports the existing transfer");
     // Posting a missing reservation uses none of the remaining limit.
     assert!(reply_text(&anna, &post(9_999)).await.contains("pending_transfer_not_found"));
     assert!(reply_text(&anna, &payment(300_001, 3_001, 3_002, 1_001)).await.contains("it waits as proposal"));

@@ -1,6 +1,6 @@
 //! Tests of `fen model` and `fen decide` with the shipped examples.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use crate::fen;
 
@@ -233,7 +233,7 @@ fn approved_loan_is_disbursed_in_the_same_call() {
     assert_eq!(recorded["hash"], responses[0]["hash"]);
     let request = format!("{{\"op\":\"lookup_decisions\",\"ids\":[{}]}}\n", loan["decision"]);
     let found = &lines(&out(&run(&["exec", "--data", text(&data_dir)], request.as_bytes())))[0]["results"][0];
-    assert_eq!(found["hash"], responses[0]["hash"], "the loan names the decision");
+    assert_eq!(found["hash"], responses[0]["hash"], "the loan references the decision");
 
     let output = run(&["decide", "--policy", &policy, "--disburse", "102"], b"");
     assert_eq!(code(&output), 2);
@@ -271,12 +271,12 @@ fn recorded_decisions_are_reproducible() {
     let [approve, refer, reject] = ["approve", "refer", "refuse"].map(|name| json!(name));
     let [score, full, created] = ["score", "sandbox", "created"].map(|name| json!(name));
     assert_eq!(exit, 0, "{decided:?}");
-    assert_eq!(reported[..2], [(&approve, &score, &created), (&refer, &full, &created)], "one approval is all");
+    assert_eq!(reported[..2], [(&approve, &score, &created), (&refer, &full, &created)], "the sandbox allows only one approval");
     assert_ne!(reported[2].0, &approve);
     assert!([refer, reject].contains(reported[2].0));
 
     let (exit, again) = call(&["decide"], &cases);
-    assert_eq!((exit, &again[1]["recorded"]), (0, &json!("exists")), "sent again, it is the same decision");
+    assert_eq!((exit, &again[1]["recorded"]), (0, &json!("exists")), "a retry returns the same decision");
     let (exit, checked) = call(&["decision", "check"], &cases);
     assert_eq!(exit, 0, "{checked:?}");
     assert!(checked.iter().all(|one| one["is_repeated"] == json!(true)), "{checked:?}");
@@ -328,5 +328,5 @@ fn shared_facts_require_valid_consent() {
     let (exit, reported) = call(&["decide"], &cases.replace("B-1", "B-4"));
     assert_eq!((exit, &reported[0]["recorded"]), (1, &json!("consent_withdrawn")));
     let (exit, checked) = call(&["decision", "check"], &cases);
-    assert_eq!((exit, &checked[0]["is_repeated"]), (0, &json!(true)), "what was decided before stands");
+    assert_eq!((exit, &checked[0]["is_repeated"]), (0, &json!(true)), "earlier decisions remain valid");
 }

@@ -1,7 +1,7 @@
 //! Checks that deployment files only refer to things that exist: metrics that nodes expose, runbooks for
 //! alerts, and configuration keys.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use crate::fen;
 use std::collections::BTreeSet;
@@ -36,7 +36,7 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
     assert!(!alert_names.is_empty());
     assert_eq!(alert_names, runbooks);
     for alert in &alert_names {
-        assert!(alerts.contains(&format!("runbook: ops/runbooks/{alert}.md")), "{alert} names its runbook");
+        assert!(alerts.contains(&format!("runbook: ops/runbooks/{alert}.md")), "{alert} links to its runbook");
     }
 }
 
@@ -57,7 +57,7 @@ fn dashboards_and_alerts_only_query_exposed_metrics() {
     let dashboard = text(&ops().join("dashboards/fen.json"));
     serde_json::from_str::<serde_json::Value>(&dashboard).unwrap();
     for queried in metric_names(&dashboard).into_iter().chain(metric_names(&text(&ops().join("alerts/fen.yml")))) {
-        assert!(exposed.contains(&queried), "{queried} is asked for and not shown");
+        assert!(exposed.contains(&queried), "metric {queried} is queried but not exposed");
     }
 }
 
@@ -86,7 +86,7 @@ fn containers_match_their_node_configurations() {
     let image = text(&ops().join("../xtask/dist/src/image.rs"));
     assert!(
         compose.contains("image: fen:latest") && image.contains("\"fen:latest\""),
-        "the image that is made"
+        "the compose file uses the image that is built"
     );
     // Generate the configurations as README.md describes.
     let directory = tempfile::tempdir().unwrap();

@@ -1,6 +1,6 @@
 //! End-to-end tests of `fen deposit`.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use crate::fen;
 

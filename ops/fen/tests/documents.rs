@@ -4,7 +4,7 @@
 //!
 //! `documents/page.rs` explains how a page marks commands that a test cannot run.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 #[path = "documents/page.rs"]
 mod page;
@@ -69,7 +69,7 @@ fn location(page: &Page, line: usize) -> String {
 }
 
 fn assert_no_problems(problems: &[String]) {
-    assert!(problems.is_empty(), "{} faults:\n{}", problems.len(), problems.join("\n"));
+    assert!(problems.is_empty(), "{} problems:\n{}", problems.len(), problems.join("\n"));
 }
 
 /// Builds a shell command with a timeout, in which `fen` is the binary under test.
@@ -102,7 +102,7 @@ impl BackgroundCommand {
         let mut output = BufReader::new(child.stdout.take().unwrap());
         let is_ready = output.by_ref().lines().map_while(Result::ok).any(|line| line.contains(until));
         let background = Self { child, _output: output };
-        if is_ready { Ok(background) } else { Err(format!("`{command}` ended before it printed '{until}'")) }
+        if is_ready { Ok(background) } else { Err(format!("`{command}` exited before it printed '{until}'")) }
     }
 }
 
@@ -136,9 +136,9 @@ fn run(page: &Page) -> Vec<String> {
                     shell(directory.path(), &format!("exec 2>&1\n{script}")).output().unwrap();
                 let printed = String::from_utf8_lossy(&stdout);
                 if status.code() != Some(exit) {
-                    Some(format!("ends with {status}, not {exit}:\n{printed}"))
+                    Some(format!("exited with {status} instead of {exit}:\n{printed}"))
                 } else if output.is_some_and(|expected| !output_matches(&expected, &printed)) {
-                    Some(format!("prints other than the page shows:\n{printed}"))
+                    Some(format!("output differs from the page:\n{printed}"))
                 } else {
                     None
                 }
@@ -194,10 +194,10 @@ fn link_problem(page: &Page, link: &str) -> Option<String> {
     let (file, section) = link.split_once('#').unwrap_or((link, ""));
     let target = if file.is_empty() { page.file.clone() } else { page.file.parent().unwrap().join(file) };
     if !target.exists() {
-        return Some(format!("leads to {file}, which is not there"));
+        return Some(format!("links to {file}, which does not exist"));
     }
     let exists = section.is_empty() || Page::read(&target).anchors().iter().any(|anchor| anchor == section);
-    (!exists).then(|| format!("leads to {link}, which has no such section"))
+    (!exists).then(|| format!("links to {link}, but the section does not exist"))
 }
 
 #[test]
@@ -215,7 +215,7 @@ fn referenced_commands_files_and_sections_exist() {
                 if code.starts_with("fen ") {
                     calls.insert(code.to_owned(), source_line.clone());
                 } else if is_path(code) && !root().join(code).exists() {
-                    problems.push(format!("{source_line}: {code} is not there"));
+                    problems.push(format!("{source_line}: {code} does not exist"));
                 }
             }
             problems.extend(
@@ -223,7 +223,7 @@ fn referenced_commands_files_and_sections_exist() {
             );
         }
     }
-    assert!(calls.len() > 50, "the pages name many commands, and {} were found", calls.len());
+    assert!(calls.len() > 50, "expected many commands in the pages, found {}", calls.len());
     problems.extend(calls.iter().filter_map(|(call, source)| Some(format!("{source}: {}", parse_error(call)?))));
     assert_no_problems(&problems);
 }
@@ -265,7 +265,7 @@ fn pages_and_help_use_standard_terms() {
     let pages = pages(&[&EXECUTED_PAGES[..], &CHECKED_PAGES[..], &["CHANGELOG.md"]].concat());
     let texts = pages.into_iter().map(|page| (location(&page, 1), page.text));
     let all: Vec<_> = texts.chain(help(&[])).collect();
-    assert!(all.len() > 80, "pages and commands are many, and {} were found", all.len());
+    assert!(all.len() > 80, "expected many pages and commands, found {}", all.len());
     let problems = all.iter().flat_map(|(source, text)| {
         find_jargon(text).into_iter().map(move |problem| format!("{source}: {problem}"))
     });

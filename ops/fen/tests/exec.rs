@@ -1,6 +1,6 @@
 //! Tests `fen exec` through its standard input and output.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 
@@ -248,7 +248,7 @@ fn pending_chain_posts_atomically_and_balances_are_returned() {
     let first = transfer(60, 1, 2, "5", r#","flags":["pending","linked"]"#);
     let second = transfer(61, 1, 2, "7", r#","flags":["pending"]"#);
     let (_, second) = second.split_once('[').expect("events");
-    let chain = format!("{},{second}", first.strip_suffix("]}").expect("an end"));
+    let chain = format!("{},{second}", first.strip_suffix("]}").expect("the command has a closing bracket"));
     assert_eq!(statuses(&session.send(&chain)), ["created", "created"]);
     let position = session.send(r#"{"op":"lookup_positions","ids":[1,99]}"#);
     assert_eq!(position["results"][0]["account"]["debits_pending"], json!("12"));

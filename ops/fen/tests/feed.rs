@@ -1,6 +1,6 @@
 //! Tests `fen feed`, `fen turnover` and `fen trial-balance --as-of` on one small ledger.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 
@@ -59,7 +59,7 @@ fn feed_turnover_and_past_trial_balance_are_correct() {
     assert_eq!(all[2]["command"]["through"], json!("2026-03-01"));
     assert_eq!(all[3]["transfer"]["id"], json!("11"));
     assert_eq!(all[0]["account"]["id"], json!("1"));
-    assert_eq!(all[0]["account"]["debits_posted"], json!("0"), "as it was opened");
+    assert_eq!(all[0]["account"]["debits_posted"], json!("0"), "the account is shown as it was when opened");
     let from = all[2]["position"].as_str().unwrap();
     assert_eq!(lines(&run_on(data, &["feed", "--from", from]).1), all[3..]);
     assert_eq!(lines(&run_on(data, &["feed", "--limit", "1"]).1), all[..1]);
@@ -101,11 +101,11 @@ fn follower_receives_writes_from_other_processes() {
     let account = br#"{"op":"create_accounts","events":[{"id":77,"ledger":156,"code":1}]}"#;
     let deadline = Instant::now() + Duration::from_mins(1);
     while code(&run(&["exec", "--data", text(data)], account)) != 0 {
-        assert!(Instant::now() < deadline, "the directory comes free");
+        assert!(Instant::now() < deadline, "the directory stayed locked");
         std::thread::yield_now();
     }
     assert_eq!(next()["account"]["id"], json!("77"));
-    assert_eq!(follower.wait().unwrap().code(), Some(0), "the limit is reached");
+    assert_eq!(follower.wait().unwrap().code(), Some(0), "the follower exits at its limit");
 }
 
 /// The state of an account, including loan and bank accounts, as reconstructed from the feed.

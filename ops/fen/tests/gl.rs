@@ -1,7 +1,7 @@
 //! Tests the general ledger from an accountant's perspective: December is closed from the command line, and
 //! exports agree with the result.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 
@@ -97,7 +97,7 @@ fn a_small_bank_closes_its_year() {
         "{journal}"
     );
     assert!(journal.contains(",CNY,4100,Fee and commission income,,15.00,1\n"), "{journal}");
-    assert_eq!(bank.gl(&["day", "2026-12-31"]), journal, "asked again it is the same");
+    assert_eq!(bank.gl(&["day", "2026-12-31"]), journal, "the journal is the same on a second run");
 
     let sheet = bank.gl_json(&["balance-sheet", "2026-12-31"]);
     assert_eq!((&sheet["balanced"], balance(&sheet, "3000")), (&Value::Bool(true), 100_000_000));
@@ -109,7 +109,7 @@ fn a_small_bank_closes_its_year() {
     assert!(preview.contains("Nothing was posted: this is a preview."), "{preview}");
     assert!(bank.gl(&["close", "2026"]).contains("Closed 2026 to 3200 Retained earnings"));
     assert!(bank.gl(&["close", "2026"]).contains("was closed before; nothing was posted again."));
-    assert_eq!(bank.gl(&["income", "2026-01-01", "2026-12-31"]), income, "the year's statement stays");
+    assert_eq!(bank.gl(&["income", "2026-01-01", "2026-12-31"]), income, "closing does not change the year's income statement");
     let after = bank.gl_json(&["balance-sheet", "2027-01-01"]);
     assert_eq!(
         (balance(&after, "3200"), &after["sheets"][0]["result_not_closed"]),
@@ -181,7 +181,7 @@ fn closing_a_month_warns_of_a_missing_revaluation() {
     bank.run_ok(&["pay", "1003", "4201", "30.00"]);
     let positions = bank.gl(&["positions"]);
     assert!(positions.contains("-100.00") && positions.contains("30.00"), "{positions}");
-    assert!(bank.gl(&["revalue", "--rates", text(&rates), "--preview"]).contains("-70.00"), "both together");
+    assert!(bank.gl(&["revalue", "--rates", text(&rates), "--preview"]).contains("-70.00"), "position and income are revalued together");
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests `fen import` with synthetic files of a small bank that have all the quirks of real ones.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 use crate::nodes;

@@ -1,6 +1,6 @@
 //! Tests `fen import` of `fen export` output: the new ledger has the same balances as the old one.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 
@@ -72,7 +72,7 @@ fn exported_ledger_round_trips() {
     assert_eq!(
         (&import()["transfers"], &import()["accounts"]),
         (&json!(0), &json!(0)),
-        "nothing comes twice"
+        "a second import adds nothing"
     );
     let balances = |data: &Path| {
         let output = run(&["trial-balance", "--json", "--data", text(data)], b"");

@@ -1,7 +1,7 @@
 //! Tests `fen import` with files as banks, Windows and spreadsheets really write them. Each must either
 //! reproduce the bank's own balance or be rejected with the cause, and never produce a different balance.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 
@@ -133,7 +133,7 @@ fn direction_column_does_not_flip_signed_amounts() {
     let imported = fixture.import(&wrong_direction_map, &[file.as_bytes()]);
     assert_eq!(imported.exit, 1);
     assert!(imported.errors.contains("1 deposits are withdrawals (the first on line 3)"), "{}", imported.errors);
-    assert!(!fixture.path("books").exists(), "nothing is posted");
+    assert!(!fixture.path("books").exists(), "nothing must be posted");
 }
 
 #[test]
@@ -157,14 +157,14 @@ fn statement_imports_identically_in_every_encoding() {
             .replace("-15,50", "\u{2212}15,50 €")
     );
     for (name, file) in [
-        ("as it is", rows.as_bytes().to_vec()),
-        ("with a mark", format!("\u{feff}{rows}").into_bytes()),
+        ("unchanged", rows.as_bytes().to_vec()),
+        ("with a byte order mark", format!("\u{feff}{rows}").into_bytes()),
         ("Unicode text", utf16(&format!("\u{feff}{excel}"))),
-        ("UTF-16 without a mark", utf16(&excel)),
-        ("old line ends", rows.replace('\n', "\r").into_bytes()),
+        ("UTF-16 without a byte order mark", utf16(&excel)),
+        ("CR line endings", rows.replace('\n', "\r").into_bytes()),
         ("sep=", format!("sep=;\r\n{rows}").into_bytes()),
         ("commas", rows.replace(',', ".").replace(';', ",").into_bytes()),
-        ("decomposed letters", rows.replace('ä', "a\u{308}").into_bytes()),
+        ("decomposed characters", rows.replace('ä', "a\u{308}").into_bytes()),
         ("with titles and totals", titled.into_bytes()),
         ("newest first", {
             let mut lines: Vec<&str> = rows.lines().collect();
@@ -283,8 +283,8 @@ fn loan_import_is_idempotent() {
         (json!(34), json!("90000"))
     );
     import();
-    assert_eq!(fixture.exec(&lookup), loans, "nothing is paid twice");
-    assert_eq!(fixture.amounts(71).iter().sum::<i64>(), 0, "the customer had the money long ago");
+    assert_eq!(fixture.exec(&lookup), loans, "nothing must be paid twice");
+    assert_eq!(fixture.amounts(71).iter().sum::<i64>(), 0, "the loan was disbursed before the import");
 }
 
 #[test]
@@ -445,7 +445,7 @@ fn rejected_row_is_posted_once_its_cause_is_fixed() {
     for _attempt in 0..3 {
         let imported = fixture.import(COLUMNS, &[rows.as_bytes()]);
         assert_eq!((imported.exit, &imported.summary["refused"]), (1, &json!(1)), "{}", imported.errors);
-        assert_eq!(imported.summary["not_posted"][0]["status"], "exceeds_credits", "the cause, each time");
+        assert_eq!(imported.summary["not_posted"][0]["status"], "exceeds_credits", "every attempt must report the cause");
     }
     fixture.exec(&json!({"op": "set_limits", "events": [{"account_id": 8, "limit": "5000"}]}));
     for (posted, present) in [(1, 2), (0, 3), (0, 3)] {

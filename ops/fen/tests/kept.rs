@@ -1,7 +1,7 @@
 //! Compatibility with released versions of `fen`: their commands and flags, their ledgers and backups, and
 //! the responses to queries. The fixtures are in `compat/`; compat/README.md describes how they were made.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 #[path = "kept/answers.rs"]
 mod answers;
@@ -30,7 +30,7 @@ fn releases() -> Vec<PathBuf> {
 fn unpack(release: &Path, name: &str, directory: &Path) {
     let archive = release.join(format!("{name}.tar.xz"));
     let status = std::process::Command::new("tar").arg("-xJf").arg(archive).current_dir(directory).status();
-    assert!(status.unwrap().success(), "tar and xz unpack {name}");
+    assert!(status.unwrap().success(), "tar and xz failed to unpack {name}");
 }
 
 fn unpacked(release: &Path, name: &str) -> TempDir {
@@ -77,7 +77,7 @@ fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str
         let current = String::from_utf8(output.stdout).unwrap() + &String::from_utf8_lossy(&output.stderr);
         mismatches.extend(differences(&expected, &current).into_iter().map(|difference| format!("{query}: {difference}")));
     }
-    assert!(mismatches.is_empty(), "{} answers otherwise than {}:\n{}", name, release.display(), mismatches.join("\n"));
+    assert!(mismatches.is_empty(), "{} responds differently than in {}:\n{}", name, release.display(), mismatches.join("\n"));
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn no_released_command_or_flag_is_removed() {
     for release in releases() {
         let recorded = std::fs::read_to_string(release.join("commands.txt")).unwrap();
         let removed: Vec<&str> = recorded.lines().filter(|line| !current.contains(*line)).collect();
-        assert!(removed.is_empty(), "{} has these, and `fen` has not: {removed:#?}", release.display());
+        assert!(removed.is_empty(), "{} has these, but `fen` no longer does: {removed:#?}", release.display());
     }
 }
 
@@ -129,7 +129,7 @@ fn released_cluster_starts_and_responds_unchanged() {
         let mut dev = Dev(dev.unwrap());
         let lines = BufReader::new(dev.0.stdout.take().unwrap()).lines();
         let is_up = lines.map(Result::unwrap).any(|line| line.contains("nodes are up"));
-        assert!(is_up, "the cluster of {} starts", release.display());
+        assert!(is_up, "the cluster of {} failed to start", release.display());
         let endpoint = format!("127.0.0.1:{PORT}");
         replay_queries(&release, "cluster", directory.path(), &["--endpoint", &endpoint], Some("files"));
     }

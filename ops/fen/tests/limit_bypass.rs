@@ -1,7 +1,7 @@
 //! Attempts to bypass amount limits: through account agreements instead of payments, under another name, or
 //! in small increments.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use crate::bank::{Bank, CNY, USD, account_of};
 
@@ -53,7 +53,7 @@ async fn sweep_to_another_customer_counts_as_unlimited_payment() {
     let bank = bank().await;
     let [own, saved] = [1, 2].map(|number| account_of(1_000, number).to_string());
     let agreed = bank.fen("anna", &["deposit", "sweep", &own, "--to", &saved, "--ceiling", "0.00"]);
-    assert!(agreed.contains("At the end of each day"), "a customer's own accounts: {agreed}");
+    assert!(agreed.contains("At the end of each day"), "a sweep between a customer's own accounts needs no approval: {agreed}");
     let sweep = ["deposit", "sweep", "1001", "--to", "1002", "--ceiling", "0.00"];
     // A user who may not make payments cannot make them through a sweep.
     assert!(bank.fen("li", &sweep).contains("create_transfers: person/li lacks the role"));
@@ -63,7 +63,7 @@ async fn sweep_to_another_customer_counts_as_unlimited_payment() {
     assert!(proposals.contains("what is above 0.00 CNY goes to account 1002"), "{proposals}");
     let closed = bank.fen("op", &["day-end", "run", "--through", "2026-03-02"]);
     assert!(closed.contains("Closed through"), "{closed}");
-    assert!(bank.fen("bo", &["account", "1001"]).contains("900,000.00"), "nothing has gone");
+    assert!(bank.fen("bo", &["account", "1001"]).contains("900,000.00"), "no money has moved");
     let approved = bank.fen("bo", &["approve", "1"]);
     assert!(approved.contains("created"), "{approved}");
 }
@@ -78,7 +78,7 @@ async fn rule_remainder_to_another_customer_needs_approval() {
     // Approving the rule authorises a payment of any amount.
     assert!(bank.fen("li", &["approve", "1"]).contains("does not reach so far, only 50.00 CNY"));
     let set = bank.fen("he", &["rule", "set", "1001", "--payment-max", "10.00"]);
-    assert!(!set.contains("waits"), "a rule that only forbids needs nobody else: {set}");
+    assert!(!set.contains("waits"), "a rule that only restricts needs no approval: {set}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -153,7 +153,7 @@ async fn file_above_submitter_limit_needs_approval() {
     let submitted = bank.fen("sub", &["batch", "submit", "large.csv"]);
     assert!(submitted.contains("awaits release"), "{submitted}");
     bank.fen("rel", &["batch", "run"]);
-    assert!(!paid(), "nobody has released it");
+    assert!(!paid(), "the file is not approved yet");
     let is_id = |word: &&str| word.len() == 32 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
     let id = submitted.split_whitespace().find(is_id).unwrap();
     // A user who closes days sees which files are due, but not their content.
@@ -235,6 +235,6 @@ async fn account_turnover_requires_customer_access() {
     assert!(rejected.contains("person/po lacks the role"), "{rejected}");
     for (user, arguments) in [("re", &single_account[..]), ("po", &["turnover"])] {
         let reply = bank.fen(user, arguments);
-        assert!(reply.contains("900,000.00"), "what the bank adds up to is theirs: {reply}");
+        assert!(reply.contains("900,000.00"), "bank-wide totals are visible to them: {reply}");
     }
 }

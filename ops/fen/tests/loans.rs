@@ -1,6 +1,6 @@
 //! Tests loans through `fen exec`, as a program would drive them.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 
@@ -184,12 +184,12 @@ fn example_products_match_their_descriptions() {
     let (_, loan) =
         disburse_example("consumer-loan", "1200000", "2026-01-31", &json!({"annual_rate": "12", "periods": 12}));
     let instalment_totals: Vec<i64> = rows(&loan).iter().map(|row| row.1 + row.2).collect();
-    assert_eq!((instalment_totals[0], instalment_totals[10]), (106_619, 106_619), "12,000 at 1 % a month over twelve");
+    assert_eq!((instalment_totals[0], instalment_totals[10]), (106_619, 106_619), "12,000 at 1 % per month over twelve months");
     assert_eq!(rows(&loan)[0].0, "2026-02-28", "clamped to the month's end");
 
     let (_, loan) = disburse_example("tuition", "2500000", "2026-09-01", &json!({}));
     let first = rows(&loan)[0].clone();
-    assert_eq!(first, ("2026-09-01".into(), 500_000, 0), "a fifth, on the day");
+    assert_eq!(first, ("2026-09-01".into(), 500_000, 0), "a fifth is due on the first day");
     assert_eq!(rows(&loan).iter().map(|row| row.1).sum::<i64>(), 2_500_000);
 
     let (_, loan) = disburse_example("home-renovation", "30000000", "2026-01-15", &json!({}));

@@ -1,7 +1,7 @@
 //! Under load, a cluster grows from one node to three and five, loses a node and moves a shard, with commands
 //! that are killed partway. Every acknowledged payment must exist exactly once.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::nodes;
 
@@ -112,7 +112,7 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
     assert!(healthy.contains("all is well") && healthy.contains("shard 1: node "), "{healthy}");
     nodes.kill(3);
     let output = nodes.run(&["cluster", "status", "--endpoint", &endpoints[4]]);
-    assert_eq!(output.status.code(), Some(1), "there is something to look at");
+    assert_eq!(output.status.code(), Some(1), "the status must report a problem");
     let output = String::from_utf8(output.stdout).unwrap();
     assert!(output.contains("! node 3 does not answer"), "{output}");
     assert!(output.contains("help: start it"), "{output}");
@@ -124,7 +124,7 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
     let status = nodes.run_ok(&["--json", "cluster", "status", "--endpoint", &endpoints[1]]);
     assert!(!status.contains("\"node\":3,"), "{status}");
     let readded = nodes.run(&["cluster", "add-node", "node-3.toml", "--endpoint", &endpoints[1]]);
-    assert_eq!(readded.status.code(), Some(1), "the lost one's id never comes back");
+    assert_eq!(readded.status.code(), Some(1), "a lost node's id must not be reused");
 
     // Split half of the customers into a new shard: Anna's account moves and the paying account stays.
     nodes.run_ok(&["cluster", "add-shard", "--nodes", "6,4,2", "--endpoint", &endpoints[0]]);
@@ -132,16 +132,16 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
 
     // The cluster keeps responding, and every acknowledged payment exists once.
     let goal = acknowledged.load(Ordering::Relaxed) + 50;
-    wait_until("the cluster goes on answering", async || acknowledged.load(Ordering::Relaxed) >= goal).await;
+    wait_until("the cluster should keep responding", async || acknowledged.load(Ordering::Relaxed) >= goal).await;
     stop.store(true, Ordering::Relaxed);
     let ids = payer.await.unwrap();
     let last = client(&nodes.endpoints(&[6]));
     let expected_ids: Vec<TransferId> = ids.iter().map(|id| TransferId::new(u128::from(*id))).collect();
     for chunk in expected_ids.chunks(4_000) {
-        assert!(last.lookup_transfers(chunk).await.unwrap().iter().all(Option::is_some), "answered, so there");
+        assert!(last.lookup_transfers(chunk).await.unwrap().iter().all(Option::is_some), "acknowledged payments must exist");
     }
     let accounts = last.lookup_accounts(&[BANK, ANNA]).await.unwrap();
-    assert_eq!(accounts[1].unwrap().credits_posted.get(), ids.len() as u128, "each once");
+    assert_eq!(accounts[1].unwrap().credits_posted.get(), ids.len() as u128, "each payment must be posted once");
     assert_eq!(accounts[0].unwrap().debits_posted, accounts[1].unwrap().credits_posted);
 
     let verified = nodes.run_ok(&["--json", "verify", "--endpoint", &endpoints[1]]);
@@ -173,7 +173,7 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
     assert!(output.contains("node 1 leads it already"), "{output}");
     let started = std::time::Instant::now();
     client.create_accounts(&[account(AccountId::new(9))]).await.unwrap();
-    assert!(started.elapsed() < std::time::Duration::from_secs(5), "it goes on at once");
+    assert!(started.elapsed() < std::time::Duration::from_secs(5), "the shard must stay available");
 
     // Try a node that was never started, and a node of another cluster.
     nodes.write_config(2, "c0ffee");
@@ -201,7 +201,7 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
     assert_eq!(voters(&observer, 1).await, [4, 5]);
     nodes.kill(1);
     nodes.start(1);
-    wait_until("it is told that its place is gone", async || {
+    wait_until("the node should learn that it was removed", async || {
         let health = client.health().await;
         health.is_ok_and(|health| {
             health.refusals.iter().any(|reason| reason.contains("was replaced or removed"))
@@ -216,7 +216,7 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
         // A peer already reported that the node's log used to be longer.
         return;
     }
-    wait_until("its peers do not take it in", async || {
+    wait_until("its peers should reject it", async || {
         let health = observer.health().await;
         health.is_ok_and(|health| health.refused.iter().any(|reason| reason.contains("another data folder")))
     })

@@ -1,6 +1,6 @@
 //! Tests the customer documents that staff print or send.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 
@@ -109,16 +109,16 @@ fn statements_are_mailed_once_to_customers_with_an_address() {
     let command =
         format!("[mail]\nfrom = 'bank@bank.example'\ncommand = ['sh', '-c', 'cat >> {}']\n", text(&mails));
     std::fs::write(settings.join("paper.toml"), command).unwrap();
-    assert!(bank.does(&send_command).contains("2 statements"), "one is sent, one is left to be printed");
+    assert!(bank.does(&send_command).contains("2 statements"), "one is sent and one is left to be printed");
     let mail = std::fs::read_to_string(&mails).unwrap();
     assert!(
         mail.contains("To: anna@mail.example\r\n") && mail.matches("MIME-Version").count() == 1,
         "{mail}"
     );
     assert!(outbox.join("sent/statement-1001-2026-03.csv").exists());
-    assert!(outbox.join("statement-1002-2026-03.csv").exists(), "hers has no address");
-    assert!(bank.does(&send_command).contains("1 statement in"), "only who has no address is left");
-    assert_eq!(std::fs::read_to_string(&mails).unwrap(), mail, "nothing is sent twice");
+    assert!(outbox.join("statement-1002-2026-03.csv").exists(), "this customer has no email address");
+    assert!(bank.does(&send_command).contains("1 statement in"), "only the customer without an address remains");
+    assert_eq!(std::fs::read_to_string(&mails).unwrap(), mail, "nothing must be sent twice");
 }
 
 #[test]

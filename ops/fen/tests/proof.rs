@@ -1,7 +1,7 @@
 //! Tests `fen proof` as an operator and an auditor use it: keys, digests, proofs, and everything that must be
 //! rejected.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 

@@ -114,7 +114,7 @@ impl Sites {
         let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_nanos();
         let now = fen_cluster::backup::RestorePoint::format_time(u64::try_from(now).unwrap());
         let mut end = String::new();
-        wait_until("the logs are archived", async || {
+        wait_until("the logs should be archived", async || {
             let span = self.span("backup");
             span["moments"].as_array().unwrap().last().unwrap()["until"]
                 .as_str()

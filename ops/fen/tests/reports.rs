@@ -1,6 +1,6 @@
 //! Tests the reporting commands for accounts, loans, the portfolio and the trial balance, and day-end.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 
@@ -66,7 +66,7 @@ fn portfolio_reports_classes_stages_vintages_and_provisions() {
     assert_eq!(
         loans.as_array().unwrap().iter().map(id_and_state).collect::<Vec<_>>(),
         [(json!("6"), json!("active")), (json!("7"), json!("approved"))],
-        "a line that nothing was drawn of is listed"
+        "an undrawn credit line is listed"
     );
     let portfolio = run_json(data, &["portfolio", "--product", "101"]);
     let product = &portfolio["products"][0];
@@ -122,7 +122,7 @@ fn invalid_requests_are_rejected_with_a_message() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path();
     let without_ledger = run(&["loan", "5", "--data", text(data)], b"");
-    assert_eq!(code(&without_ledger), 3, "looking makes no books");
+    assert_eq!(code(&without_ledger), 3, "a query does not create a ledger");
     create_ledger(data);
     let run_failing = |command: &[&str]| {
         let arguments: Vec<&str> = command.iter().copied().chain(["--data", text(data)]).collect();

@@ -36,12 +36,12 @@ fn utf16(text: &str, to_bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
 fn text_variants(text: &str) -> Vec<Variant<'static>> {
     let marked = format!("\u{feff}{text}");
     vec![
-        ("a mark of UTF-8", marked.clone().into_bytes(), ""),
+        ("a UTF-8 byte order mark", marked.clone().into_bytes(), ""),
         ("UTF-16", utf16(&marked, u16::to_le_bytes), ""),
-        ("UTF-16 of the other order, without a mark", utf16(text, u16::to_be_bytes), ""),
-        ("line ends of Windows", text.replace('\n', "\r\n").into_bytes(), ""),
+        ("big-endian UTF-16 without a byte order mark", utf16(text, u16::to_be_bytes), ""),
+        ("CRLF line endings", text.replace('\n', "\r\n").into_bytes(), ""),
         ("old line ends", text.replace('\n', "\r").into_bytes(), ""),
-        ("no line end behind the last line", text.trim_end().as_bytes().to_vec(), ""),
+        ("no trailing newline", text.trim_end().as_bytes().to_vec(), ""),
         ("empty lines at the end", format!("{text}\n\n").into_bytes(), ""),
     ]
 }
@@ -116,7 +116,7 @@ impl Sheet {
         let mut add = |name, text: String, cause| variants.push((name, text.into_bytes(), cause));
         add("tabs", Self::write(rows, '\t'), "");
         add("bars", Self::write(rows, '|'), "");
-        add("another decimal sign and delimiter", Self::write(&swap_separators, other), "");
+        add("a different decimal separator and delimiter", Self::write(&swap_separators, other), "");
         add("quotes around every cell", rows.iter().map(quoted).collect(), "");
         add("a title above", format!("Saved on 21 December{empty}\n{empty}\n{plain}"), "");
         add("empty columns to the right", plain.replace('\n', &format!("{delimiter}{delimiter}\n")), "");
@@ -132,15 +132,15 @@ impl Sheet {
             "",
         );
         add("a line that names the delimiter", format!("sep={delimiter}\r\n{plain}"), "");
-        add("spaces that do not break around cells", self.with(|cell| format!("\u{a0}{cell} ")), "");
+        add("non-breaking spaces around cells", self.with(|cell| format!("\u{a0}{cell} ")), "");
         add("columns in another order", Self::write(&reversed, delimiter), "");
-        add("the header once more at the end", format!("{plain}{header}\n"), "");
+        add("the header repeated at the end", format!("{plain}{header}\n"), "");
         let decimal = self.decimal;
         let with_decimal =
             |cell: &str| if Self::is_integer(cell) { format!("{cell}{decimal}0") } else { cell.to_owned() };
         add("whole numbers with a decimal", self.with(with_decimal), "as a spreadsheet has written it");
         add(
-            "a sheet cut off in its last row",
+            "a truncated last row",
             plain.trim_end().rsplit_once(delimiter).unwrap().0.to_owned(),
             "line",
         );
@@ -156,12 +156,12 @@ fn compare<T: PartialEq + Debug>(
     variants: Vec<Variant<'_>>,
     mut read: impl FnMut(&[u8]) -> Result<T, String>,
 ) {
-    let expected = read(clean).unwrap_or_else(|reason| panic!("{name} itself: {reason}"));
+    let expected = read(clean).unwrap_or_else(|reason| panic!("the original {name} is rejected: {reason}"));
     for (variant, bytes, cause) in variants {
         match read(&bytes) {
             Ok(found) => assert_eq!(found, expected, "{name} with {variant}"),
             Err(reason) => {
-                assert!(!cause.is_empty() && reason.contains(cause), "{name} with {variant} is refused: {reason}");
+                assert!(!cause.is_empty() && reason.contains(cause), "{name} with {variant} is rejected: {reason}");
             }
         }
     }
@@ -308,7 +308,7 @@ fn resaved_settings_parse_identically() {
             }
         }
     }
-    assert!(count > 20, "the samples are there");
+    assert!(count > 20, "too few sample files found");
     for name in ["decisions/scorecard.toml", "decisions/berka/risk.txt"] {
         let clean = sample(name);
         compare(name, &clean, text_variants(std::str::from_utf8(&clean).unwrap()), |bytes| {

@@ -1,7 +1,7 @@
 //! Tests a node's REST API: accounts, transfers, a loan, validation errors that name their field, and the
 //! monitoring endpoints.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::nodes;
 
@@ -60,7 +60,7 @@ fn assert_keep_alives(address: &str, path: &str) {
     // Each keep-alive is a one-byte chunk.
     while received.matches("1\r\n \r\n").count() < 2 {
         let length = stream.read(&mut buffer).unwrap();
-        assert!(length > 0, "it ended: {received}");
+        assert!(length > 0, "the stream ended: {received}");
         received.push_str(std::str::from_utf8(&buffer[..length]).unwrap());
     }
 }
@@ -142,7 +142,7 @@ fn assert_validation_errors(address: &str) {
     let rejected = std::panic::catch_unwind(|| request(address, "POST", "/v1/accounts", "", &long).0);
     assert!(
         rejected.is_err() || rejected.is_ok_and(|status| status == 413),
-        "refused, or cut off while it is sent"
+        "the oversized request is rejected or its connection is closed"
     );
 }
 
@@ -151,12 +151,12 @@ async fn rest_api_serves_json() {
     let mut nodes = Nodes::new();
     nodes.add(1);
     let address = nodes.endpoints(&[1]).remove(0);
-    assert_eq!(request(&address, "GET", "/healthz", "", "").0, 200, "alive before the founding");
+    assert_eq!(request(&address, "GET", "/healthz", "", "").0, 200, "the node is live before bootstrap");
     let (status, _, reason) = request(&address, "GET", "/readyz", "", "");
     assert_eq!(status, 503);
     assert!(reason.contains("fen cluster init"), "{reason}");
     nodes.run_ok(&["cluster", "init", "node-1.toml"]);
-    wait_until("the node is ready", async || request(&address, "GET", "/readyz", "", "").0 == 200).await;
+    wait_until("timed out waiting for the node to become ready", async || request(&address, "GET", "/readyz", "", "").0 == 200).await;
 
     let account = |id: u32| json!({"id": id, "ledger": 156, "code": 1, "flags": ["history"]});
     let (status, reply) = post(&address, "/v1/accounts", &json!({"events": [account(1), account(2)]}));

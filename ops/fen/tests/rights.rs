@@ -5,7 +5,7 @@
 //! A new operation does not compile until it has a request ([`requests`]), and fails until it has a line in
 //! the table. [`random`] sends random requests under random grants.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod calls;
 mod random;
@@ -72,7 +72,7 @@ fn classify(is_error: bool, response: &str) -> Observed {
         Observed::NotFound
     } else {
         let is_malformed = is_error && has(&["must be", "is missing", "unknown field", "not an op"]);
-        assert!(!is_malformed, "the request itself is wrong: {response}");
+        assert!(!is_malformed, "the request itself is malformed: {response}");
         Observed::Allowed
     }
 }
@@ -363,10 +363,11 @@ async fn every_interface_enforces_the_same_permissions() {
                 interfaces_tried += 1;
                 if !expected.accepts(observed) {
                     let name = operation.name();
-                    mismatches.push(format!("{name} as {held:?} by {interface:?}: {observed:?}, not {expected:?}: {response}"));
+                    mismatches.push(format!("{name} as {held:?} via {interface:?}: got {observed:?}, expected {expected:?}: \
+                         {response}"));
                 }
             }
-            assert!(interfaces_tried > 0, "{} can be asked for by some way", operation.name());
+            assert!(interfaces_tried > 0, "{} is not available through any interface", operation.name());
         }
     }
     assert!(mismatches.is_empty(), "{} cells are wrong:\n{}", mismatches.len(), mismatches.join("\n"));

@@ -1,6 +1,6 @@
 //! Tests the input and output of `fen schedule`. The calculation is tested in its own crate.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 

@@ -1,6 +1,6 @@
 //! Tests `fen search` on one small ledger: fields, ranges, flags, pagination and usage errors.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 

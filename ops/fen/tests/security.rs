@@ -1,7 +1,7 @@
 //! Tests certificates on a running node (issue, renewal, revocation and rejection messages), and the resource
 //! limits for clients.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::nodes;
 
@@ -45,11 +45,11 @@ async fn certificates_are_renewed_and_revoked_while_a_node_runs() {
     assert!((364..=365).contains(&days().await));
 
     nodes.run_ok(&["cluster", "issue", "--authority", "authority", "--days", "90", "node-1.toml"]);
-    wait_until("the node has the new certificate", async || days().await <= 90).await;
+    wait_until("timed out waiting for the node to load the new certificate", async || days().await <= 90).await;
 
     nodes.run_ok(&["cluster", "revoke", "--authority", "authority", "thief/client.pem"]);
     std::fs::copy(nodes.directory().join("authority/revoked.pem"), nodes.directory().join("revoked.pem")).unwrap();
-    wait_until("a revoked client is closed out", async || thief.status().await.is_err()).await;
+    wait_until("timed out waiting for the revoked client to be rejected", async || thief.status().await.is_err()).await;
     let rejected = thief.status().await.unwrap_err().to_string();
     assert!(rejected.contains("the client's certificate has been revoked"), "{rejected}");
     clerk.status().await.unwrap();
@@ -59,8 +59,8 @@ async fn certificates_are_renewed_and_revoked_while_a_node_runs() {
     let officer_arguments = ["--endpoint", &address, "--certificates", "officer"];
     let revoke = ["cluster", "revoke", "--authority", "authority", "clerk/client.pem"];
     nodes.run_ok(&[&revoke[..], &officer_arguments].concat());
-    wait_until("a revoked client is closed out", async || clerk.status().await.is_err()).await;
-    assert!(thief.status().await.is_err(), "who was revoked before stays so");
+    wait_until("timed out waiting for the revoked client to be rejected", async || clerk.status().await.is_err()).await;
+    assert!(thief.status().await.is_err(), "the earlier revocation still applies");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -116,7 +116,7 @@ fn incomplete_and_cross_origin_requests_are_rejected() {
     let (first, second) = (send("", 10 << 20, &half), send("", 10 << 20, &half));
     let mut statuses = [read_status(first), read_status(second)];
     statuses.sort();
-    assert_eq!(statuses, ["408", "429"], "one is late, and together they are too much");
+    assert_eq!(statuses, ["408", "429"], "one request times out, and together they exceed the size limit");
 
     let origin = "Origin: http://elsewhere.example\r\nContent-Type: application/json\r\n";
     assert_eq!(read_status(send(origin, 2, b"{}")), "403");

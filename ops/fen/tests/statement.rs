@@ -1,6 +1,6 @@
 //! Tests `fen statement` from a banker's perspective: dates, balances, pagination and errors.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
 

@@ -1,7 +1,7 @@
 //! Everyday commands as a teller types them: accounts, payments, reservations, loans, products and customers.
 //! Also checks that suggested follow-up commands can be pasted into a shell.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use crate::fen;
 
@@ -80,7 +80,7 @@ fn payment_is_reversed_by_the_printed_command() {
     assert_eq!((fixture.balance(1001), fixture.balance(1002)), ("75000".into(), "25000".into()));
     let reversed = paste(&printed, "to take it back");
     assert!(reversed.starts_with("Paid 250.00 CNY back from 1002 to 1001."), "{reversed}");
-    assert!(paste(&printed, "to take it back").contains("done before"), "it is taken back once");
+    assert!(paste(&printed, "to take it back").contains("done before"), "the payment is reversed only once");
     assert_eq!(fixture.balance(1001), "100000");
 
     let paid = fixture.run_json("pay 1001 1002 1.5 --id 77");
@@ -118,7 +118,7 @@ fn reservation_is_partly_posted_or_released() {
     assert!(posted.starts_with("Paid 120.00 CNY from 1001 to 1002. Released 280.00 CNY."), "{posted}");
     assert_eq!(fixture.balance(1001), "88000");
     let (exit, rejected) = fixture.try_run(&format!("void {reservation}"));
-    assert!(exit == 1, "what is paid is not released: {rejected}");
+    assert!(exit == 1, "a posted reservation cannot be voided: {rejected}");
     paste(&posted, "to take it back");
     assert_eq!(fixture.balance(1001), "100000");
 
@@ -188,7 +188,7 @@ fn loan_shows_its_cost_and_consistent_totals() {
     assert_eq!(
         amounts[3..9],
         ["2,365.46", "300.00", "0.00", "0.00", "25.00", "2,640.46"],
-        "due less borne is paid"
+        "paid is the amount due less the subsidy"
     );
 
     let customer = fixture.run_ok("customer 1001");
@@ -320,7 +320,7 @@ fn customers_are_imported_found_changed_and_erased() {
     let printed = fixture.run_ok("customer 1001 --email wang@example.com");
     assert!(printed.starts_with("customer 1001, 王伟\n") && printed.contains("wang@example.com"), "{printed}");
     assert_eq!(fixture.run_json("customer 1001")["details"]["phone"], "138 0013 8000");
-    assert!(fixture.run_ok("customer 1003").contains("李娜"), "who has no account yet");
+    assert!(fixture.run_ok("customer 1003").contains("李娜"), "a customer without an account is shown");
     let (exit, rejected) = fixture.try_run("customer erase 1001");
     assert!(exit == 1 && rejected.contains("account 1001 is not settled"), "{rejected}");
     fixture.run_ok("customer erase 1003");
@@ -335,7 +335,7 @@ fn customers_are_imported_found_changed_and_erased() {
 #[test]
 fn day_end_starts_a_ledger_and_repeated_open_shows_current_limit() {
     let fixture = Fixture { directory: tempfile::tempdir().unwrap() };
-    assert_eq!(fixture.try_run("day-end run").0, 3, "there are no books yet, and no day is named");
+    assert_eq!(fixture.try_run("day-end run").0, 3, "no ledger exists yet and no date is given");
     fixture.run_ok("day-end run --through 2026-10-11");
     let status = fixture.run_ok("day-end status");
     assert_eq!(status, "The business date is 2026-10-12, the first of these books.\n");

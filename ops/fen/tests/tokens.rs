@@ -1,6 +1,6 @@
 //! Bearer tokens from a mock issuer, used with a TLS node over REST and in the console.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use crate::bank::{exchange, over_tls};
 use crate::nodes::Nodes;
@@ -87,7 +87,7 @@ fn rotated_key_is_accepted_immediately_and_missing_token_gets_a_challenge() {
     let (status, _, page) = log_in(&"a".repeat(5_000));
     assert!(
         status == 401 && page.contains("5000"),
-        "a token that no cookie holds is refused in words: {page}"
+        "a token too large for a cookie is rejected with a message: {page}"
     );
     assert_eq!(log_in(&one.token("li")).0, 200);
 }

@@ -1,6 +1,6 @@
 //! A node's traces as received by a collector.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use crate::nodes;
 use nodes::Nodes;
@@ -57,7 +57,7 @@ mod exported {
         let endpoint = nodes.endpoints(&[1]).remove(0);
         let (trace, parent) = (u128::from_be_bytes(TRACE), u64::from_be_bytes(PARENT));
         let headers = format!("traceparent: 00-{trace:032x}-{parent:016x}-01\r\n");
-        wait_until("the node answers", async || request(&endpoint, "GET", "/v1/accounts/7", &headers, "").0 == 404)
+        wait_until("the node responds", async || request(&endpoint, "GET", "/v1/accounts/7", &headers, "").0 == 404)
             .await;
         wait_until("the collector has both spans", async || {
             let spans = received.lock().unwrap();
@@ -66,7 +66,7 @@ mod exported {
                 .all(|part| contains_bytes(&spans, part))
         })
         .await;
-        assert!(!contains_bytes(&received.lock().unwrap(), b"/v1/accounts/7"), "no customer's account goes out");
+        assert!(!contains_bytes(&received.lock().unwrap(), b"/v1/accounts/7"), "no customer account id is exported");
         server.abort();
     }
 }

@@ -1,7 +1,7 @@
 //! Tests of `fen verify` on valid, corrupt, locked and missing ledgers, and of the demo tour, which ends by
 //! verifying its own ledger.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use crate::fen;
 

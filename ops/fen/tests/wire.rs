@@ -1,7 +1,7 @@
 //! Runs every `fen exec` command and every query against a cluster, and checks that the responses match those
 //! of an embedded ledger.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use crate::nodes;
 

@@ -34,9 +34,9 @@ use table::ParquetTable;
   fen-parquet --data ./books --from 2026-03-01 --to 2026-03-31 --ledger 156 --out march.parquet
   duckdb -c \"select ledger, sum(amount) from 'all.parquet' where kind in ('posted', 'post_pending') group by ledger\"
 
-Accounts are as they are when they are read; --from and --to are days of opening then. The file gets its name when it is
-whole. Exits 0 done, 1 where a piece of history is damaged (it is named, the rest is written) or an amount has more than
-38 digits, 2 called wrongly, 3 cannot open or write."
+Accounts are exported as of the time they are read; for them, --from and --to select the opening date. The file gets its
+final name only when it is complete. Exit codes: 0 success; 1 part of the history is corrupt (it is reported and the rest
+is written) or an amount has more than 38 digits; 2 usage error; 3 cannot open or write."
 )]
 struct Arguments {
     #[command(flatten)]

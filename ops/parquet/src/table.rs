@@ -53,7 +53,7 @@ impl<R: ParquetRow> ParquetTable<R> {
         let schema = parse_message_type(R::SCHEMA).map_err(|error| fault(&error))?;
         assert!(
             schema.get_fields().iter().map(|field| field.name()).eq(R::COLUMNS.iter().copied()),
-            "the schema has the columns of every export"
+            "the schema's columns match those of the other export formats"
         );
         let properties = WriterProperties::builder().set_compression(Compression::SNAPPY).build();
         let writer = SerializedFileWriter::new(file, Arc::new(schema), Arc::new(properties))

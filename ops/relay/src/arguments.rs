@@ -7,11 +7,11 @@ use std::path::PathBuf;
 /// Deliver events to webhooks and Apache Kafka.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  fen relay --config relay.toml                            deliver, until it is told to stop
-  fen relay status --config relay.toml                     how far each target is
-  fen relay replay --webhook shop --config relay.toml      send what was set aside again
+  fen relay --config relay.toml                            deliver events until stopped
+  fen relay status --config relay.toml                     show each target's progress
+  fen relay replay --webhook shop --config relay.toml      resend dead-lettered events
 
-docs/events.md explains the configuration, and ops/examples/relay.toml is one.")]
+docs/events.md describes the configuration; ops/examples/relay.toml is an example.")]
 pub(crate) struct RelayArguments {
     #[command(subcommand)]
     pub(crate) task: Option<Task>,
@@ -32,7 +32,7 @@ pub(crate) struct StatusArguments {}
 
 /// Send events to a webhook again: those that were set aside, or all since a position.
 #[derive(Args, Debug)]
-#[command(after_help = "The relay may run meanwhile. Each event has the id that it had the first time.")]
+#[command(after_help = "The relay can keep running during a replay. Each event keeps its original id.")]
 pub(crate) struct ReplayArguments {
     /// The webhook's name.
     #[arg(long, value_name = "NAME")]

@@ -95,7 +95,7 @@ fn answer_seconds_max() -> u64 {
 /// An Apache Kafka target.
 #[derive(Clone, Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
-#[cfg_attr(not(feature = "kafka"), allow(dead_code, reason = "read by builds with the feature"))]
+#[cfg_attr(not(feature = "kafka"), allow(dead_code, reason = "only read when the kafka feature is enabled"))]
 pub(crate) struct KafkaConfig {
     /// Bootstrap servers.
     pub(crate) brokers: Vec<String>,
@@ -166,10 +166,10 @@ impl RelayConfig {
 
     fn check(&self) -> Result<(), String> {
         if self.cluster.is_empty() {
-            return Err("cluster: name the client address of at least one node".to_owned());
+            return Err("cluster: specify the client address of at least one node".to_owned());
         }
         if self.webhook.is_empty() && self.kafka.is_none() {
-            return Err("there is nowhere to deliver to: add a [[webhook]] or [kafka]".to_owned());
+            return Err("no targets are configured: add a [[webhook]] or [kafka] section".to_owned());
         }
         if self.kafka.is_some() && !cfg!(feature = "kafka") {
             return Err(
@@ -182,7 +182,7 @@ impl RelayConfig {
         for webhook in &self.webhook {
             webhook.check().map_err(|error| format!("webhook '{}': {error}", webhook.name))?;
             if !names.insert(&webhook.name) {
-                return Err(format!("webhook '{}': there are two of this name", webhook.name));
+                return Err(format!("webhook '{}': duplicate name", webhook.name));
             }
         }
         if let Some(kafka) = &self.kafka {
@@ -191,7 +191,7 @@ impl RelayConfig {
         for mark in &self.mark {
             mark.level().map_err(|error| format!("mark '{}': {error}", mark.name))?;
             if !names.insert(&mark.name) {
-                return Err(format!("mark '{}': something else has this name", mark.name));
+                return Err(format!("mark '{}': the name is already in use", mark.name));
             }
         }
         Ok(())
@@ -209,8 +209,8 @@ impl WebhookConfig {
         match url.scheme_str() {
             Some("https") => {}
             Some("http") if is_loopback => {}
-            Some("http") => return Err("url: beyond this machine events go over https alone".to_owned()),
-            _ => return Err("url: write it like https://shop.example/fen".to_owned()),
+            Some("http") => return Err("url: https is required for hosts other than localhost".to_owned()),
+            _ => return Err("url: expected a URL such as https://shop.example/fen".to_owned()),
         }
         if !(1..=PARALLEL_MAX).contains(&self.parallel) {
             return Err(format!("parallel: must be from 1 to {PARALLEL_MAX}"));
@@ -219,7 +219,7 @@ impl WebhookConfig {
             return Err(format!("tries: must be from 1 to {TRIES_MAX}"));
         }
         if self.pause_seconds_max == 0 || self.answer_seconds_max == 0 {
-            return Err("pause_seconds_max and answer_seconds_max: must be 1 at least".to_owned());
+            return Err("pause_seconds_max and answer_seconds_max: must be at least 1".to_owned());
         }
         SigningKeys::read(&self.secret).map_err(|error| format!("secret: {error}"))?;
         self.events.check()
@@ -229,14 +229,14 @@ impl WebhookConfig {
 impl KafkaConfig {
     fn check(&self) -> Result<(), String> {
         if self.brokers.is_empty() {
-            return Err("brokers: name one at least, as host:port".to_owned());
+            return Err("brokers: specify at least one, as host:port".to_owned());
         }
         if self.topic == self.positions {
-            return Err("positions: must be another topic than that of the events".to_owned());
+            return Err("positions: must differ from the events topic".to_owned());
         }
         let reserved = ["bootstrap.servers", "transactional.id", "isolation.level", "enable.idempotence"];
         if let Some(setting) = reserved.into_iter().find(|name| self.client.contains_key(*name)) {
-            return Err(format!("client: {setting} is the relay's own"));
+            return Err(format!("client: {setting} is set by the relay and cannot be overridden"));
         }
         self.events.check()
     }
@@ -253,7 +253,7 @@ impl EventFilter {
             parse_id(text).map_err(|error| format!("events.{field}: {error}"))?;
         }
         if let Some(other) = self.types.iter().find(|kind| !kind.starts_with("fen.") && *kind != "*") {
-            return Err(format!("events.types: '{other}' is none: types begin with 'fen.'"));
+            return Err(format!("events.types: '{other}' is invalid: types begin with 'fen.'"));
         }
         Ok(())
     }
@@ -294,16 +294,16 @@ impl ThresholdConfig {
         let account = parse_id(&self.account).map_err(|error| format!("account: {error}"))?;
         if !matches!(home(AccountId::new(account)), Home::Slot(_)) {
             return Err(
-                "account: the accounts that Fen keeps for products have a part on every shard, and no mark"
+                "account: internal product accounts are split across all shards and cannot have a mark"
                     .to_owned(),
             );
         }
         let currency = Currency::from_code(&self.currency)
-            .ok_or_else(|| format!("currency: '{}' is none; write it like CNY", self.currency))?;
+            .ok_or_else(|| format!("currency: '{}' is not a currency code; use one such as CNY", self.currency))?;
         let (amount, is_above) = match (&self.above, &self.below) {
             (Some(amount), None) => (amount, true),
             (None, Some(amount)) => (amount, false),
-            _ => return Err("say either above or below, with an amount like \"100.00\"".to_owned()),
+            _ => return Err("specify either above or below, with an amount such as \"100.00\"".to_owned()),
         };
         let minor = AmountFormat::of(currency.decimals()).read(amount).map_err(|error| error.to_string())?;
         Ok(Threshold { account, ledger: currency.number(), minor, is_above })

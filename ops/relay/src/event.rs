@@ -10,7 +10,6 @@ use fen_json::reply::JsonResponse as _;
 use fen_json::{parse_id, report, write_text};
 use fen_ledger::lookup::customer_of;
 use fen_ledger::{Account, AccountId, Change, Transfer, TransferFlags};
-use jiff::Timestamp;
 use std::borrow::Cow;
 
 /// Command fields that contain user-written text or personal names. `encoded` holds the raw command, and
@@ -223,7 +222,7 @@ impl EventWriter {
 
     fn finish(&self, id: String, event_position: &EventPosition<'_>, parts: &EventParts) -> RelayEvent {
         let EventParts { kind, subject, time, accounts, data } = parts;
-        let time_field = (*time > 0).then(|| Timestamp::from_nanosecond(i128::from(*time)).ok()).flatten();
+        let time_field = (*time > 0).then(|| jiff::Timestamp::from_nanosecond(i128::from(*time)).ok()).flatten();
         let time_field = time_field.map_or_else(String::new, |time| format!("\"time\":\"{time}\","));
         let body = format!(
             "{{\"specversion\":\"1.0\",\"id\":\"{id}\",\"source\":{},\"type\":\"{kind}\",\"subject\":\"{subject}\",{time_field}\

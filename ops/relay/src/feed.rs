@@ -113,7 +113,7 @@ impl EventReader {
                 }
                 Ok(Ok(None)) => "the cluster ended the feed".to_owned(),
                 Ok(Err(error)) => error.to_string(),
-                Err(_elapsed) => format!("no word from the cluster for {} s", IDLE_TIMEOUT.as_secs()),
+                Err(_elapsed) => format!("no data from the cluster for {} s", IDLE_TIMEOUT.as_secs()),
             };
             self.status.set_cluster_error(Some(problem));
             tokio::time::sleep(RETRY_DELAY).await;
@@ -136,10 +136,10 @@ impl EventReader {
                 // A change kind from a newer release requires a newer relay.
                 Ok(None) => tracing::warn!(
                     position = message.position,
-                    "a change of a kind that this release does not know"
+                    "skipping a change of a kind unknown to this release"
                 ),
                 Err(reason) => {
-                    tracing::error!(position = message.position, reason, "a change cannot be read");
+                    tracing::error!(position = message.position, reason, "cannot decode a change");
                 }
             }
         }
@@ -149,7 +149,7 @@ impl EventReader {
                 first = gap.first_record,
                 last = gap.last_record,
                 reason = gap.reason,
-                "a piece of history is missing"
+                "a range of history is missing"
             );
             events.push(self.writer.gap_event(gap, &page.position));
         }
@@ -169,7 +169,7 @@ impl EventReader {
             match self.marks.apply_transfer(message.shard, record).await {
                 Ok(crossed) => break crossed,
                 Err(error) => {
-                    self.status.set_cluster_error(Some(format!("a marked account cannot be read: {error}")));
+                    self.status.set_cluster_error(Some(format!("cannot read the balance of a marked account: {error}")));
                     tokio::time::sleep(RETRY_DELAY).await;
                 }
             }

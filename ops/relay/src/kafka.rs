@@ -67,7 +67,7 @@ pub(crate) async fn run(
     let target = KafkaTarget { config, instance, reader, runtime: Handle::current(), stopped };
     // librdkafka calls are blocking.
     if let Err(error) = tokio::task::spawn_blocking(move || target.run()).await {
-        tracing::error!(to = "kafka", %error, "the delivery broke off");
+        tracing::error!(to = "kafka", %error, "the delivery task failed");
     }
 }
 
@@ -167,7 +167,7 @@ impl KafkaTarget {
         }
         self.reader
             .status
-            .set_target_error(Some("another relay delivers; this one takes over when that ends".to_owned()));
+            .set_target_error(Some("standby: another relay is delivering; this one takes over when it stops".to_owned()));
         while advanced_at.elapsed() < FAILOVER_TIMEOUT {
             if self.is_stopped() {
                 return Ok(false);
@@ -189,7 +189,8 @@ impl KafkaTarget {
         let topic = &self.config.topic;
         if self.config.from.is_none() && !positions.is_empty(topic, partitions)? {
             return Err(format!(
-                "topic '{topic}' has events, and '{}' no position: say with `from` where to go on, so that none comes twice",
+                "topic '{topic}' has events, but '{}' has no position: set `from` to the position to \
+                 resume at, to avoid duplicates",
                 self.config.positions
             ));
         }

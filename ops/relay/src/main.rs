@@ -75,7 +75,7 @@ fn main() -> ExitCode {
     tracing_subscriber::registry().with(log_layer).with(log_filter).init();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let result = runtime
-        .map_err(|error| RelayError::unreachable(format!("no thread can be started: {error}")))
+        .map_err(|error| RelayError::unreachable(format!("cannot start the runtime threads: {error}")))
         .and_then(|runtime| runtime.block_on(run(&relay)));
     match result {
         Ok(output) => {
@@ -133,7 +133,7 @@ async fn deliver(config: RelayConfig) -> Result<(), RelayError> {
     };
     tokio::pin!(signalled);
     if !dir.try_lock()? {
-        tracing::info!("another relay delivers from this folder: this one takes over when that ends");
+        tracing::info!("standby: another relay holds this state directory; this one takes over when it stops");
         while !dir.try_lock()? {
             tokio::select! { () = tokio::time::sleep(STANDBY_POLL_INTERVAL) => {}, () = &mut signalled => return Ok(()) }
         }
@@ -146,7 +146,7 @@ async fn deliver(config: RelayConfig) -> Result<(), RelayError> {
     tokio::select! {
         () = &mut signalled => {}
         Some(_result) = targets.join_next() => {
-            return Err(RelayError::unreachable("a target has stopped by itself; start the relay again"));
+            return Err(RelayError::unreachable("a target stopped unexpectedly; restart the relay"));
         }
     }
     // Wait for each target to save its position.

@@ -30,7 +30,7 @@ pub(crate) async fn serve(address: SocketAddr, board: Arc<StatusBoard>) -> Resul
     let router = Router::new().route("/metrics", get(metrics)).route("/status", get(status));
     tokio::spawn(async move {
         if let Err(error) = axum::serve(listener, router).await {
-            tracing::error!(%error, "metrics are shown no more");
+            tracing::error!(%error, "metrics listener stopped");
         }
     });
     Ok(())
@@ -39,9 +39,9 @@ pub(crate) async fn serve(address: SocketAddr, board: Arc<StatusBoard>) -> Resul
 /// Fetches the status of the running relay.
 pub(crate) async fn fetch_status(address: SocketAddr) -> Result<RelayReport, RelayError> {
     let no_response = |reason: String| {
-        RelayError::unreachable(format!("no relay answers at {address}, its watch_address: {reason}"))
+        RelayError::unreachable(format!("no relay is responding at watch_address {address}: {reason}"))
     };
-    let url: Uri = format!("http://{address}/status").parse().map_err(|_| no_response("it is none".to_owned()))?;
+    let url: Uri = format!("http://{address}/status").parse().map_err(|_| no_response("invalid address".to_owned()))?;
     let client = Client::builder(TokioExecutor::new()).build_http::<Empty<Bytes>>();
     let request = async {
         let response = client.get(url).await.map_err(|error| error.to_string())?;
@@ -49,21 +49,22 @@ pub(crate) async fn fetch_status(address: SocketAddr) -> Result<RelayReport, Rel
         serde_json::from_slice(&body.to_bytes()).map_err(|error| error.to_string())
     };
     let result = tokio::time::timeout(STATUS_TIMEOUT, request).await;
-    result.unwrap_or_else(|_elapsed| Err("nothing in time".to_owned())).map_err(no_response)
+    result.unwrap_or_else(|_elapsed| Err("timed out".to_owned())).map_err(no_response)
 }
 
 /// Formats a status report as human-readable text.
 pub(crate) fn format_report(report: &RelayReport) -> String {
     if !report.active {
-        return "it waits: another relay delivers, and this one takes over when that ends\n".to_owned();
+        return "standby: another relay is delivering; this one takes over when it stops\n".to_owned();
     }
     let targets = report.targets.iter().map(|target| {
         let TargetReport { target: name, up_to_date, lag_seconds, delivered, set_aside, position, .. } =
             target;
         let lag = if *up_to_date { "up to date".to_owned() } else { format!("{lag_seconds} s behind") };
-        let error_line = target.trouble.as_ref().map(|error_line| format!("\n  trouble: {error_line}"));
+        let error_line = target.trouble.as_ref().map(|error_line| format!("\n  error: {error_line}"));
         let dead_letter_line = (*set_aside > 0)
-            .then(|| format!("\n  {set_aside} events are set aside: `fen relay replay --webhook {name}`"));
+            .then(|| format!("\n  {set_aside} events are dead-lettered; resend them with `fen relay replay --webhook \
+                 {name}`"));
         let lines = [error_line, dead_letter_line].into_iter().flatten().collect::<String>();
         format!("{name}: {lag}, {delivered} events delivered{lines}\n  position {position}\n")
     });

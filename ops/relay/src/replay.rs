@@ -25,13 +25,13 @@ pub(crate) async fn run(config: &RelayConfig, replay: &ReplayArguments) -> Resul
         let dir = StateDir::open(&config.state)?.webhook_dir(&webhook.name)?;
         replay_dead_letters(&dir, &endpoint).await?
     };
-    Ok(format!("{sent} events were sent again and taken\n"))
+    Ok(format!("{sent} events were resent and accepted\n"))
 }
 
 async fn send(endpoint: &Endpoint, event: &RelayEvent, sent: u64) -> Result<(), RelayError> {
     endpoint.send(event).await.map_err(|error| {
         RelayError::rejected(format!(
-            "event {} was not taken: {}; {sent} were before it",
+            "event {} was not accepted: {}; {sent} earlier events were delivered",
             event.id, error.reason
         ))
     })

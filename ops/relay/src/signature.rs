@@ -17,9 +17,9 @@ pub(crate) struct SigningKeys(Vec<hmac::Key>);
 fn parse_key(line: &str) -> Result<hmac::Key, String> {
     let text = line.strip_prefix(PREFIX).ok_or_else(|| format!("a key begins with '{PREFIX}'"))?;
     let bytes =
-        BASE64_STANDARD.decode(text).map_err(|_| format!("behind '{PREFIX}' a key is written in base64"))?;
+        BASE64_STANDARD.decode(text).map_err(|_| format!("the key after '{PREFIX}' must be base64"))?;
     if !(24..=64).contains(&bytes.len()) {
-        return Err(format!("a key has 24 to 64 bytes, and this one {}", bytes.len()));
+        return Err(format!("a key must be 24 to 64 bytes long, but this one is {}", bytes.len()));
     }
     Ok(hmac::Key::new(hmac::HMAC_SHA256, &bytes))
 }
@@ -34,7 +34,7 @@ impl SigningKeys {
     fn parse(text: &str) -> Result<Self, String> {
         let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
         let keys = lines.map(parse_key).collect::<Result<Vec<_>, _>>()?;
-        if keys.is_empty() { Err("there is no key in it".to_owned()) } else { Ok(Self(keys)) }
+        if keys.is_empty() { Err("the file contains no key".to_owned()) } else { Ok(Self(keys)) }
     }
 
     /// Returns the `webhook-signature` header value for a message: one signature per key.

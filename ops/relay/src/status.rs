@@ -100,17 +100,17 @@ impl StatusBoard {
     pub(crate) fn metrics(&self) -> String {
         let report = self.report();
         let mut out = format!(
-            "# HELP fen_relay_active Whether this process delivers; else it waits for another one to end.\n\
-             # TYPE fen_relay_active gauge\nfen_relay_active {}\n",
+            "# HELP fen_relay_active Whether this process is delivering (1) or on standby (0).\n# \
+             TYPE fen_relay_active gauge\nfen_relay_active {}\n",
             u8::from(report.active)
         );
         let definitions: [(&str, &str, &str, TargetMetric); 4] = [
-            ("fen_relay_lag_seconds", "gauge", "Since the target had all that had happened.", |target| {
+            ("fen_relay_lag_seconds", "gauge", "Time since the target was last caught up.", |target| {
                 target.lag_seconds
             }),
-            ("fen_relay_events_total", "counter", "Events that the target took.", |target| target.delivered),
-            ("fen_relay_failures_total", "counter", "Tries that failed.", |target| target.failures),
-            ("fen_relay_set_aside_events", "gauge", "Events that the target did not take.", |target| {
+            ("fen_relay_events_total", "counter", "Events that the target accepted.", |target| target.delivered),
+            ("fen_relay_failures_total", "counter", "Failed delivery attempts.", |target| target.failures),
+            ("fen_relay_set_aside_events", "gauge", "Dead-lettered events that the target did not accept.", |target| {
                 target.set_aside
             }),
         ];
@@ -165,14 +165,14 @@ impl TargetStatus {
     /// Sets the target's current error, or clears it with `None`.
     pub(crate) fn set_target_error(&self, error: Option<String>) {
         let mut state = locked(&self.state);
-        self.log_change(state.target_error.as_deref(), error.as_deref(), "it takes events again");
+        self.log_change(state.target_error.as_deref(), error.as_deref(), "the target is accepting events again");
         state.target_error = error;
     }
 
     /// Sets the cluster's current error, or clears it with `None`.
     pub(crate) fn set_cluster_error(&self, error: Option<String>) {
         let mut state = locked(&self.state);
-        self.log_change(state.cluster_error.as_deref(), error.as_deref(), "the cluster is there again");
+        self.log_change(state.cluster_error.as_deref(), error.as_deref(), "the cluster is reachable again");
         state.cluster_error = error;
     }
 

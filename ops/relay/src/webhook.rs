@@ -61,7 +61,7 @@ impl Webhook {
                     Ok(page) => window.mark_done(page),
                     // The task's event will be redelivered from the saved position.
                     Err(error) => {
-                        tracing::error!(to = webhook.config.name, %error, "a delivery broke off");
+                        tracing::error!(to = webhook.config.name, %error, "a delivery task failed");
                         break;
                     }
                 },
@@ -88,7 +88,7 @@ impl Webhook {
         let Some(DeliveryPosition { position, caught_up_at: had_all_at }) = reached else { return };
         if position != saved.text {
             if let Err(error) = write_position(&self.dir, &position) {
-                self.status.set_target_error(Some(format!("its position cannot be kept: {error}")));
+                self.status.set_target_error(Some(format!("cannot save the webhook's position: {error}")));
                 return;
             }
             saved.text.clone_from(&position);
@@ -116,10 +116,10 @@ impl Webhook {
             backoff = (backoff * 2).min(backoff_max);
         };
         while let Err(error) = self.dead_letters.put(event, &reason) {
-            self.status.set_target_error(Some(format!("an event cannot be set aside: {error}")));
+            self.status.set_target_error(Some(format!("cannot dead-letter an event: {error}")));
             tokio::time::sleep(backoff_max).await;
         }
-        tracing::error!(to = self.config.name, event = event.id, reason, "an event is set aside");
+        tracing::error!(to = self.config.name, event = event.id, reason, "event dead-lettered");
         self.status.set_dead_lettered(self.dead_letters.count());
     }
 }

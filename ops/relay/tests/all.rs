@@ -1,7 +1,7 @@
 //! Tests the messages and exit codes of `fen-relay` when it cannot start. `ops/relay/check/check.py` tests it
 //! with a cluster, endpoints and a broker.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use std::path::Path;
 use std::process::{Command, Output};
@@ -36,13 +36,13 @@ fn startup_errors_name_their_cause() {
     let cluster = unused_address();
     let config = CONFIG.replace("CLUSTER", &cluster);
     let (code, stderr) = run_with_config(&config, &[]);
-    assert!(code == Some(3) && stderr.contains(&cluster), "nobody is there: {stderr}");
+    assert!(code == Some(3) && stderr.contains(&cluster), "unreachable cluster: {stderr}");
     let (code, stderr) = run_with_config(&config.replace("state", "stat"), &[]);
-    assert!(code == Some(2) && stderr.contains("`stat`"), "a key is mistyped: {stderr}");
+    assert!(code == Some(2) && stderr.contains("`stat`"), "misspelled key: {stderr}");
     let (code, stderr) = run_with_config(&(config.clone() + "[mark]\n"), &[]);
     assert!(code == Some(2) && stderr.contains("relay.toml"), "{stderr}");
     let (code, stderr) = run_with_config(&config, &["status"]);
-    assert!(code == Some(3) && stderr.contains("watch_address"), "no relay runs: {stderr}");
+    assert!(code == Some(3) && stderr.contains("watch_address"), "no relay is running: {stderr}");
     let (code, stderr) = run_with_config(&config, &["replay", "--webhook", "shp"]);
     assert!(code == Some(2) && stderr.contains("only shop"), "{stderr}");
 }

@@ -85,7 +85,7 @@ pub(crate) fn files(release: &Release) -> Result<Vec<PackageFile>, PackageError>
         let Ok(entries) = std::fs::read_dir(sources.join(from)) else { continue };
         for entry in entries {
             let path = entry?.path();
-            let name = path.file_name().and_then(|name| name.to_str()).ok_or("a name that is no text")?;
+            let name = path.file_name().and_then(|name| name.to_str()).ok_or("file name is not valid UTF-8")?;
             if path.is_file() {
                 files.push(PackageFile { path: format!("{to}/{name}"), mode: FILE_MODE, bytes: read(&path)? });
             }
@@ -104,12 +104,12 @@ pub(crate) fn files(release: &Release) -> Result<Vec<PackageFile>, PackageError>
 /// Returns the man pages that `fen manual` generates, one per command.
 fn pages(release: &Release) -> Result<Vec<PackageFile>, PackageError> {
     let directory = std::env::temp_dir().join(format!("fen-manual-{}", std::process::id()));
-    let path = directory.to_str().ok_or("the folder for temporary files has a name that is no text")?;
+    let path = directory.to_str().ok_or("temporary directory path is not valid UTF-8")?;
     run_fen(&release.program, &["manual", path])?;
     let mut pages = Vec::new();
     for entry in std::fs::read_dir(&directory)? {
         let entry = entry?;
-        let name = entry.file_name().into_string().map_err(|_| "a page's name is no text")?;
+        let name = entry.file_name().into_string().map_err(|_| "man page name is not valid UTF-8")?;
         let bytes = gzip(&read(&entry.path())?)?;
         pages.push(PackageFile { path: format!("usr/share/man/man1/{name}.gz"), mode: FILE_MODE, bytes });
     }

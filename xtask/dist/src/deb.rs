@@ -36,7 +36,7 @@ fn libc_version(program: &[u8]) -> Option<(u32, u32)> {
 
 fn control(release: &Release, files: &[PackageFile]) -> Result<String, PackageError> {
     let program =
-        files.iter().find(|file| file.path == "usr/bin/fen").ok_or("the package has its program")?;
+        files.iter().find(|file| file.path == "usr/bin/fen").ok_or("package does not contain usr/bin/fen")?;
     let kilobytes: usize = files.iter().map(|file| file.bytes.len().div_ceil(1024)).sum();
     let libc = libc_version(&program.bytes)
         .map(|(major, minor)| format!(" (>= {major}.{minor})"))

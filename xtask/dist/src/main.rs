@@ -52,11 +52,10 @@ fn pack(program: &Path, out: &Path) -> Result<Vec<PathBuf>, PackageError> {
     Ok(packages.into())
 }
 
-const USAGE: &str = "\
-usage: fen-dist PROGRAM FOLDER [--try]
+const USAGE: &str = "usage: fen-dist PROGRAM FOLDER [--try]
 
-Packs the binary PROGRAM into FOLDER. With --try each package is installed in a place of its own and does some work; this
-needs the rights of root, changes nothing outside, and is left out where they are missing.";
+Packages the binary PROGRAM into FOLDER. With --try, each package is installed in an isolated location and smoke-tested. This
+requires root privileges, changes nothing outside that location, and is skipped without them.";
 
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();

@@ -23,7 +23,7 @@ impl TempDirectory {
 impl Drop for TempDirectory {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_dir_all(&self.0) {
-            eprintln!("{} stays: {error}", self.0.display());
+            eprintln!("cannot remove {}: {error}", self.0.display());
         }
     }
 }
@@ -35,7 +35,7 @@ fn run_workload(fen: &[&str], data_directory: &str) -> Result<(), PackageError> 
         let mut command = Command::new(fen[0]);
         command.args(&fen[1..]).args(arguments).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = command.spawn().map_err(|error| format!("{fen:?}: {error}"))?;
-        child.stdin.take().ok_or("its input is ours")?.write_all(input.as_bytes())?;
+        child.stdin.take().ok_or("stdin of the child process is not piped")?.write_all(input.as_bytes())?;
         let output = child.wait_with_output()?;
         let stdout = String::from_utf8(output.stdout)?;
         if output.status.success() {
@@ -50,7 +50,7 @@ fn run_workload(fen: &[&str], data_directory: &str) -> Result<(), PackageError> 
     let stdout = call(&["exec", "--data", data_directory], commands)?;
     let created = stdout.matches("\"status\":\"created\"").count();
     if created != 3 {
-        return Err(format!("two accounts and a transfer are created, and not {created}: {stdout}").into());
+        return Err(format!("expected 3 created records (two accounts and a transfer), got {created}: {stdout}").into());
     }
     call(&["verify", "--data", data_directory], "")?;
     Ok(())
@@ -63,13 +63,13 @@ fn unpack(archive: &Path, destination: &Path) -> Result<(), PackageError> {
 fn test_tarball(package: &Path) -> Result<(), PackageError> {
     let scratch = TempDirectory::new("tarball")?;
     unpack(package, &scratch.0)?;
-    let directory = std::fs::read_dir(&scratch.0)?.next().ok_or("the tarball has a folder")??.path();
+    let directory = std::fs::read_dir(&scratch.0)?.next().ok_or("tarball contains no directory")??.path();
     let (program, data_directory) = (directory.join("bin/fen"), scratch.0.join("books"));
     run_workload(&[path_str(&program)?], path_str(&data_directory)?)
 }
 
 fn path_str(path: &Path) -> Result<&str, PackageError> {
-    Ok(path.to_str().ok_or("a path that is no text")?)
+    Ok(path.to_str().ok_or("path is not valid UTF-8")?)
 }
 
 /// Unpacks the image's layers in order, as a container engine does, and runs the program with the result as
@@ -78,7 +78,7 @@ fn test_image(package: &Path) -> Result<(), PackageError> {
     let scratch = TempDirectory::new("image")?;
     unpack(package, &scratch.0)?;
     let blob = |descriptor: &Value| -> Result<PathBuf, PackageError> {
-        let digest = descriptor["digest"].as_str().ok_or("a blob is named by its digest")?;
+        let digest = descriptor["digest"].as_str().ok_or("blob descriptor has no digest")?;
         Ok(scratch.0.join("blobs").join(digest.replace(':', "/")))
     };
     let json =
@@ -86,7 +86,7 @@ fn test_image(package: &Path) -> Result<(), PackageError> {
     let index = json(&scratch.0.join("index.json"))?;
     let manifest = json(&blob(&index["manifests"][0])?)?;
     let root = scratch.0.join("root");
-    for layer in manifest["layers"].as_array().ok_or("an image has layers")? {
+    for layer in manifest["layers"].as_array().ok_or("image manifest has no layers")? {
         let mut layer = tar::Archive::new(File::open(blob(layer)?)?);
         layer.set_preserve_permissions(true);
         layer.set_preserve_ownerships(true);
@@ -106,24 +106,24 @@ fn can_mount() -> bool {
 
 /// Smoke-tests the tarball, the Debian package and the image.
 pub(crate) fn run(packages: &[PathBuf]) -> Result<(), PackageError> {
-    let [tarball, deb, image] = packages else { return Err("there are three packages".into()) };
+    let [tarball, deb, image] = packages else { return Err("expected exactly three packages".into()) };
     test_tarball(tarball)?;
-    println!("tried {}", tarball.display());
+    println!("tested {}", tarball.display());
     if !can_mount() {
-        println!("the .deb and the image were not tried: that takes the rights of root");
+        println!("skipped testing the Debian package and the image: root privileges are required");
         return Ok(());
     }
     test_image(image)?;
-    println!("tried {}, as user {FEN_UID}", image.display());
+    println!("tested {} as user {FEN_UID}", image.display());
     let has_dpkg = Command::new("dpkg").arg("--version").stdout(Stdio::null()).status().is_ok();
     if !has_dpkg {
-        println!("the .deb was not tried: there is no dpkg here");
+        println!("skipped testing the Debian package: dpkg is not installed");
         return Ok(());
     }
     let status = Command::new(sources().join("ops/deploy/package/try")).arg(deb).status()?;
     if !status.success() {
-        return Err(format!("{} was not installed or did not work: {status}", deb.display()).into());
+        return Err(format!("{} failed to install or run: {status}", deb.display()).into());
     }
-    println!("tried {}", deb.display());
+    println!("tested {}", deb.display());
     Ok(())
 }

@@ -35,7 +35,7 @@ fn hash(bytes: &[u8]) -> u64 {
 }
 
 fn compile(protocol: &Path) -> Result<FileDescriptorSet, GenerateError> {
-    let directory = protocol.parent().ok_or("the protocol lies in a folder")?;
+    let directory = protocol.parent().ok_or("protocol path has no parent directory")?;
     Ok(protox::compile([protocol], [directory])?)
 }
 

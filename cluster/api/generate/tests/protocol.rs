@@ -1,6 +1,6 @@
 //! Checks that the generated files in `fen-api` match its protocol.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 #[test]
 fn generated_code_is_up_to_date() {
@@ -28,6 +28,6 @@ fn no_released_protocol_name_is_removed() {
     for release in releases {
         let names = fen_api_generate::names(&release).unwrap();
         let removed: Vec<&String> = names.iter().filter(|name| !current.contains(name)).collect();
-        assert!(removed.is_empty(), "{} has these, and fen.proto has not: {removed:#?}", release.display());
+        assert!(removed.is_empty(), "names in {} are missing from fen.proto: {removed:#?}", release.display());
     }
 }

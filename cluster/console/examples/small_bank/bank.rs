@@ -23,7 +23,7 @@ pub const CASH: u128 = u128::MAX << 64 | 1;
 
 fn execute(books: &dyn Connection, command: &Value) {
     let reply = books.execute_line(&command.to_string()).expect("the ledger is in memory");
-    let reply: Value = serde_json::from_str(&reply).expect("answers are JSON");
+    let reply: Value = serde_json::from_str(&reply).expect("responses are JSON");
     let results = reply["results"].as_array().cloned().unwrap_or_default();
     let rejected =
         results.iter().find(|result| result["status"] != "created" && result["status"] != "day_closed");

@@ -1,7 +1,7 @@
 //! Serves the console for a small in-memory bank, to preview pages during development:
 //! `cargo run -p fen-console --example small_bank`.
 
-#![allow(unreachable_pub, reason = "the tests have the same bank")]
+#![allow(unreachable_pub, reason = "the tests share this module")]
 
 mod bank;
 

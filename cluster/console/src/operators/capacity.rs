@@ -107,7 +107,7 @@ mod tests {
         let growth = DiskGrowth::of(&filling).unwrap();
         assert_eq!((growth.days_left(), growth.full_on().as_deref()), (Some(10), Some("1970-01-11")));
         assert_eq!(daily(&filling, |sample| sample.transfers), 50 * 86_400);
-        assert_eq!(DiskGrowth::of(&report(1, [9, 1])), None, "a minute says nothing");
-        assert_eq!(DiskGrowth::of(&report(60, [5, 9])).unwrap().full_on(), None, "room was made");
+        assert_eq!(DiskGrowth::of(&report(1, [9, 1])), None, "one minute of samples is not enough");
+        assert_eq!(DiskGrowth::of(&report(60, [5, 9])).unwrap().full_on(), None, "disk space was freed");
     }
 }

@@ -352,7 +352,7 @@ fn share(session: &Session, directory: PathBuf, entry: BatchEntry) {
             Ok(missing) => missing.join("; "),
             Err(error) => error.to_string(),
         };
-        tracing::warn!(missing, file = entry.file.message_id, "not all nodes have what payers wrote");
+        tracing::warn!(missing, file = entry.file.message_id, "remittance texts were not distributed to all nodes");
     });
 }
 

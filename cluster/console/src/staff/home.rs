@@ -162,7 +162,7 @@ fn watch_list(connection: &dyn Connection) -> Result<Vec<(u32, LoanSummary)>, Co
 
 async fn watch_list_section(session: &Session) -> Result<Markup, Error> {
     let (labels, staff) = (&session.messages().people, &session.messages().staff);
-    let sum = session.sum("loans to look at", Freshness::UntilChanged, watch_list).await?;
+    let sum = session.sum("loan watch list", Freshness::UntilChanged, watch_list).await?;
     let columns = [
         TableColumn::Text(staff.loan),
         TableColumn::Text(staff.account),

@@ -210,7 +210,7 @@ pub(super) async fn page(session: Session, Path(raw_id): Path<String>) -> PageRe
 /// Renders the user who requested a payment. The lookup may scan far back in history, so the page does not
 /// wait for it.
 async fn requester(session: &Session, number: u128, started_at: Instant) -> Markup {
-    let lookup = session.slow_lookup((format!("asked for {number}"), started_at), move |connection| {
+    let lookup = session.slow_lookup((format!("requester of {number}"), started_at), move |connection| {
         Ok(connection.asked_by(vec![TransferId::new(number)])?.pop().flatten())
     });
     let Ok(lookup) = lookup.await else { return html! {} };
@@ -334,7 +334,7 @@ pub(super) async fn reverse(Path(raw_id): Path<String>, posted: PostedForm) -> P
 }
 
 /// Redirects to the resulting transfer, or shows why the operation failed.
-#[allow(clippy::unnecessary_wraps, reason = "it answers as every handler of a form does")]
+#[allow(clippy::unnecessary_wraps, reason = "matches the return type of all form handlers")]
 fn respond_with_result(posted: &PostedForm, raw_id: &str, result: Result<(u128, String), FormError>) -> PageResult {
     let (session, labels) = (&posted.session, &posted.session.messages().staff);
     match result {

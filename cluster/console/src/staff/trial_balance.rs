@@ -161,7 +161,7 @@ fn map_concurrently<T: Sync, A: Send>(
     std::thread::scope(|scope| {
         let query_chunk = |items: &[T]| items.iter().map(query).collect::<Result<Vec<A>, ConnectionError>>();
         let worker: Vec<_> = items.chunks(chunk_size).map(|items| scope.spawn(move || query_chunk(items))).collect();
-        let results = worker.into_iter().map(|worker| worker.join().expect("asking does not panic"));
+        let results = worker.into_iter().map(|worker| worker.join().expect("query thread does not panic"));
         Ok(results.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
     })
 }

@@ -18,7 +18,7 @@ impl DirectoryMachine {
         let applied_index = self.directory.standby.as_ref().and_then(|standby| standby.places.get(&0));
         if applied_index != Some(after) {
             return Ok(Some(MachineResponse(
-                format!("the directory has not followed up to entry {after}").into(),
+                format!("the standby's directory is not at entry {after} of the primary's log").into(),
             )));
         }
         for FollowedEntry { stamp: timestamp, body } in entries {

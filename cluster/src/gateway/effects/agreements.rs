@@ -20,7 +20,7 @@ fn signed(amount: Amount) -> i128 {
 
 /// Describes the payments that a spending rule allows.
 fn describe_rule(rule: &Value, ledger: u32) -> String {
-    let sums = [("payment_max", "a payment"), ("day_max", "a day"), ("total_max", "in all")];
+    let sums = [("payment_max", "a payment"), ("day_max", "a day"), ("total_max", "in total")];
     let sum = |(name, label): (&str, &str)| {
         let minor = rule[name].as_str()?.parse().ok()?;
         Some(format!("{} {label}", format_amount(ledger, minor)))
@@ -28,10 +28,10 @@ fn describe_rule(rule: &Value, ledger: u32) -> String {
     let mut parts: Vec<String> = sums.into_iter().filter_map(sum).collect();
     let count = |name: &str| rule[name].as_array().map_or(0, Vec::len);
     if count("payees") + count("payee_codes") > 0 {
-        parts.push("to certain payees".to_owned());
+        parts.push("to specific payees".to_owned());
     }
     parts.extend(rule["until"].as_str().map(|day| format!("until {day}")));
-    parts.extend(rule["rest_to"].as_str().map(|account| format!("then the rest goes to account {account}")));
+    parts.extend(rule["rest_to"].as_str().map(|account| format!("then the remainder goes to account {account}")));
     if parts.is_empty() { "a rule".to_owned() } else { parts.join(", ") }
 }
 
@@ -51,8 +51,8 @@ fn rule_to_json(rule: &SpendingRule) -> Value {
 /// Describes how an account is swept at the end of each day.
 fn describe_sweep(sweep: &Sweep, ledger: u32) -> String {
     let (sum, other) = (|max| format_amount(ledger, signed(max)), account_label(sweep.to.get()));
-    let above = sweep.ceiling.map(|max| format!("what is above {} goes to {other}", sum(max)));
-    let below = sweep.floor.map(|min| format!("what is missing to {} comes from {other}", sum(min)));
+    let above = sweep.ceiling.map(|max| format!("any balance above {} is moved to {other}", sum(max)));
+    let below = sweep.floor.map(|min| format!("any shortfall below {} is covered from {other}", sum(min)));
     above.into_iter().chain(below).collect::<Vec<_>>().join(", ")
 }
 
@@ -76,11 +76,11 @@ impl VisibleState {
                 vec![effect(format!("spending rule of {name}"), self.describe_current_rule(account, ledger), after)]
             }
             AgreementAction::SetSweep(sweep) => {
-                let subject = format!("{name} at the end of each day");
-                vec![effect(subject, "as agreed until now", describe_sweep(sweep, ledger))]
+                let subject = format!("end-of-day sweep of {name}");
+                vec![effect(subject, "current agreement", describe_sweep(sweep, ledger))]
             }
             AgreementAction::ValueTransfer { transfer_id, value_on, correction } => {
-                let mut after = format!("counts from {value_on}");
+                let mut after = format!("value date {value_on}");
                 if let Some(specified) = correction {
                     let net = format_amount(ledger, specified.interest.saturating_sub(specified.tax));
                     after = format!("{after}, and interest of {net} is posted");
@@ -91,17 +91,17 @@ impl VisibleState {
                 let describe_hold = self.describe_hold(account, *reference, ledger);
                 let after = match by {
                     Some(by) => format!(
-                        "{}, once all agree: {} does",
+                        "{}, once all parties agree: {} agrees",
                         format_amount(ledger, signed(*left)),
                         account_label(by.get())
                     ),
                     None => format_amount(ledger, signed(*left)),
                 };
-                vec![effect(format!("held on {name} under {reference}"), describe_hold, after)]
+                vec![effect(format!("hold {reference} on {name}"), describe_hold, after)]
             }
-            AgreementAction::Reactivate => vec![effect(name, "dormant: pays nobody", "pays again")],
+            AgreementAction::Reactivate => vec![effect(name, "dormant: outgoing payments blocked", "active")],
             AgreementAction::ReopenPeriod { from } => {
-                vec![effect(format!("value dates from {from} on"), "closed", "taken again")]
+                vec![effect(format!("value dates from {from}"), "closed", "reopened")]
             }
             AgreementAction::Receivable(order) => self.receivable_effects(AccountId::new(account), order),
             AgreementAction::OpenDeposit { .. }
@@ -124,7 +124,7 @@ impl VisibleState {
             return "nothing".to_owned();
         };
         let minor = hold["amount"].as_str().and_then(|amount| amount.parse().ok());
-        minor.map_or_else(|| "all that is there".to_owned(), |minor| format_amount(ledger, minor))
+        minor.map_or_else(|| "entire balance".to_owned(), |minor| format_amount(ledger, minor))
     }
 
     fn receivable_effects(&self, debtor: AccountId, order: &ReceivableOrder) -> Vec<ProposalEffect> {
@@ -163,7 +163,7 @@ impl VisibleState {
         };
         let change = |account: AccountId, delta: i128| {
             let before = holding_of(account);
-            let subject = format!("held of receivable {id} by {}", account_label(account.get()));
+            let subject = format!("holding in receivable {id} of {}", account_label(account.get()));
             effect(subject, format_amount(ledger, before), format_amount(ledger, before.saturating_add(delta)))
         };
         let amount = signed(assignment.amount);

@@ -21,7 +21,7 @@ const METADATA_FIELDS: [&str; 5] = ["id", "ledger", "product_version", "defaults
 /// Formats a term's value for display.
 fn format_term(name: &str, value: Option<&Value>, ledger: u32) -> String {
     match value {
-        None | Some(Value::Null) => "not stated".to_owned(),
+        None | Some(Value::Null) => "not specified".to_owned(),
         Some(Value::String(text)) => {
             let minor = text.parse().ok().filter(|_| MONETARY_TERMS.contains(&name));
             let rate = if name.starts_with("rate_m") || name.ends_with("_rate") { " %" } else { "" };
@@ -64,7 +64,7 @@ impl Gateway {
 /// Returns the effect of a deposit product, which is shown as a whole rather than by term.
 pub(super) fn deposit_product_effects(directory: &Directory, product: &DepositProduct) -> Vec<ProposalEffect> {
     let is_known = directory.products.iter().any(|known| known.id == product.id.to_string());
-    let before = if is_known { "the version in force" } else { "no product" };
+    let before = if is_known { "the current version" } else { "no product" };
     let subject = format!("deposit product {}", product.id);
     vec![ProposalEffect { what: subject, before: before.to_owned(), after: "this version".to_owned() }]
 }

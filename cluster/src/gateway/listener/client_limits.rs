@@ -122,7 +122,7 @@ impl<B> LimitedBody<B> {
         let limit = self.permit.limiter.limits().unfinished_mb;
         if total_bytes > limit << 20 {
             return Err(Status::resource_exhausted(format!(
-                "more than {limit} MiB of requests from this address have not come whole: send fewer at once"
+                "incomplete requests from this address exceed {limit} MiB: send fewer at once"
             )));
         }
         Ok(())
@@ -169,7 +169,7 @@ where
             }
             Poll::Pending if self.is_timed_out(context) => {
                 let seconds = self.permit.limiter.limits().request_seconds;
-                let reason = format!("the request was not here within {seconds} s");
+                let reason = format!("the request was not received within {seconds} s");
                 Poll::Ready(Some(Err(Status::deadline_exceeded(reason).into())))
             }
             Poll::Pending => Poll::Pending,
@@ -200,12 +200,12 @@ mod tests {
         let admit = |address: &str| limiter.admit(address.parse().unwrap());
         let (first, _second) = (admit("10.0.0.7").unwrap(), admit("::ffff:10.0.0.7").unwrap());
         assert!(admit("10.0.0.7").is_none());
-        assert!(admit("10.0.0.8").is_some(), "another one's are its own");
+        assert!(admit("10.0.0.8").is_some(), "each address has its own limit");
         drop(first);
         let _third = admit("10.0.0.7").unwrap();
         assert!(admit("10.0.0.7").is_none());
         let _same_network = (admit("2001:db8::1").unwrap(), admit("2001:db8::2").unwrap());
-        assert!(admit("2001:db8::3").is_none(), "a machine has many addresses of IPv6");
+        assert!(admit("2001:db8::3").is_none(), "IPv6 addresses in the same /64 share one limit");
         assert!(admit("2001:db8:0:1::3").is_some());
     }
 

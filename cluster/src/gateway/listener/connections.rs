@@ -100,8 +100,9 @@ impl ClientListener {
             }
             let Some(permit) = limits.admit(from.ip()) else {
                 metrics_page::count_rejected("too_many_of_address");
-                if let Some(occurrences) = log_limiter.count(format!("{} has too many", from.ip())) {
-                    tracing::warn!(%from, times = occurrences, "a client's connection was refused: its address has too many (clients.connections_max)");
+                if let Some(occurrences) = log_limiter.count(format!("{} has too many connections", from.ip())) {
+                    tracing::warn!(%from, times = occurrences, "client connection rejected: too many connections from this address \
+                         (clients.connections_max)");
                 }
                 continue;
             };
@@ -112,9 +113,9 @@ impl ClientListener {
                     let is_auth_failure = matches!(error, NetError::Security(_) | NetError::Rejected(_));
                     let kind = || format!("{}: {error}", from.ip());
                     match is_auth_failure.then(kind).and_then(|kind| log_limiter.count(kind)) {
-                        Some(occurrences) => tracing::warn!(%from, fault = %error, times = occurrences, "a client was refused"),
+                        Some(occurrences) => tracing::warn!(%from, fault = %error, times = occurrences, "client rejected"),
                         None => {
-                            tracing::debug!(%from, fault = %error, "a client's connection was refused or broken off");
+                            tracing::debug!(%from, fault = %error, "client connection rejected or aborted");
                         }
                     }
                 }
@@ -274,7 +275,7 @@ mod tests {
             client.write_all(request).await.unwrap();
             client.read_to_end(&mut received).await.unwrap();
         };
-        tokio::select! { () = serving => panic!("the door is open"), () = exchange => {} }
+        tokio::select! { () = serving => panic!("the server stopped unexpectedly"), () = exchange => {} }
         String::from_utf8(received).unwrap()
     }
 

@@ -65,7 +65,8 @@ impl HostNames {
             return Some((
                 StatusCode::FORBIDDEN,
                 format!(
-                    "{host} is not known as a name of this node: clients.hosts in its configuration names further ones"
+                    "{host} is not a known name of this node: add it to clients.hosts in the node's \
+                     configuration"
                 ),
             ));
         }
@@ -73,7 +74,7 @@ impl HostNames {
         let origin_host = origin.map(|origin| origin.split_once("://").map_or("", |(_, host)| host));
         let is_own = |origin_host: &str| origin_host.eq_ignore_ascii_case(request_host) || self.0.contains(host_of(origin_host));
         if let Some(origin_host) = origin_host.filter(|origin_host| !is_own(origin_host)) {
-            return Some((StatusCode::FORBIDDEN, format!("a page of another site asks: '{origin_host}'")));
+            return Some((StatusCode::FORBIDDEN, format!("cross-site request from '{origin_host}' is not allowed")));
         }
         let content_type = text(header::CONTENT_TYPE).unwrap_or_default();
         let content_type = content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
@@ -85,7 +86,7 @@ impl HostNames {
         {
             return Some((
                 StatusCode::UNSUPPORTED_MEDIA_TYPE,
-                "Content-Type: a browser has to send application/json".to_owned(),
+                "Content-Type: browsers must send application/json".to_owned(),
             ));
         }
         None

@@ -41,7 +41,7 @@ impl Health for HealthService {
     ) -> Result<Response<HealthCheckResponse>, Status> {
         let service = request.into_inner().service;
         if !SERVICES.contains(&service.as_str()) {
-            return Err(Status::not_found(format!("there is no service '{service}'")));
+            return Err(Status::not_found(format!("unknown service '{service}'")));
         }
         Ok(Response::new(HealthCheckResponse { status: serving_status(&self.0).await }))
     }

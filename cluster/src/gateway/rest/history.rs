@@ -202,7 +202,7 @@ fn parse_list<T>(
 pub(super) async fn export_transfers(State(gateway): State<Gateway>, RawQuery(query): RawQuery) -> Response {
     let parse_request = || {
         let query = ReportQuery::of(query.as_deref(), routes::EXPORT_TRANSFERS)?;
-        let number = |text: &str| text.parse().map_err(|_| invalid_field("ledger", "must be numbers"));
+        let number = |text: &str| text.parse().map_err(|_| invalid_field("ledger", "must be a list of numbers"));
         let request = ExportRequest {
             period: query.period()?,
             ledgers: parse_list(query.text("ledger"), |text| number(text).map(LedgerCode::new))?,

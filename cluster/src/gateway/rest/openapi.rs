@@ -17,23 +17,24 @@ use fen_json::report::{Report, ReportRoute, ReportParameters};
 use serde_json::{Map, Value, json as value};
 use std::sync::LazyLock;
 
-const ABOUT: &str = "Double-entry books for people and tools. Bodies and replies are the words of `fen exec`: ids and amounts are strings, \
-    amounts in minor units. A refusal by the books is an outcome with a status for each event, not an error. A call that ends without an \
-    answer may be sent again as it was: the ids make sure that nothing is done twice. Whole numbers that can pass 2^53 (stamps, \
-    `user_data_64`) come as strings to whoever sends `Fen-Numbers: text`.";
+const ABOUT: &str = "A double-entry ledger API for users and tools. Requests and replies use the JSON format of `fen \
+     exec`: ids and amounts are strings, and amounts are in minor units. A rejection by the ledger is a \
+     result with a status for each event, not an error. A call that gets no response can be retried \
+     unchanged: ids are idempotency keys, so nothing is applied twice. Integers that can exceed 2^53 \
+     (timestamps, `user_data_64`) are returned as strings if the request has `Fen-Numbers: text`.";
 
 /// The error responses, each with its name, HTTP status and description.
 const ERROR_RESPONSES: [(&str, &str, &str); 10] = [
-    ("Wrong", "400", "The body is no command, or the cluster cannot take it as a whole; nothing was done"),
-    ("Unknown", "401", "Nobody is named: a certificate, or `Authorization: Bearer TOKEN`"),
-    ("Forbidden", "403", "The caller's grants do not allow it; or a browser of another site calls"),
-    ("Nothing", "404", "There is none with this id"),
-    ("TooSlow", "408", "The request did not come whole in time"),
-    ("TooLarge", "413", "The body is larger than a command can be"),
-    ("NoJson", "415", "A browser's request has another type than application/json"),
-    ("TooMany", "429", "Too much is under way from this address: send it again as it was"),
-    ("NotNow", "503", "Busy, or nobody leads at the moment: send it again as it was"),
-    ("NoRoom", "507", "A disk is full; nothing was done"),
+    ("Wrong", "400", "The body is not a valid command, or the cluster cannot accept it as a whole; nothing was applied"),
+    ("Unknown", "401", "Not authenticated: use a certificate or `Authorization: Bearer TOKEN`"),
+    ("Forbidden", "403", "The caller's grants do not allow the request, or it is a cross-site browser request"),
+    ("Nothing", "404", "No record has this id"),
+    ("TooSlow", "408", "The request was not completely received in time"),
+    ("TooLarge", "413", "The body exceeds the maximum command size"),
+    ("NoJson", "415", "A browser request has a content type other than application/json"),
+    ("TooMany", "429", "Too many requests are in flight from this address: retry unchanged"),
+    ("NotNow", "503", "The node is overloaded or there is currently no leader: retry unchanged"),
+    ("NoRoom", "507", "A disk is full; nothing was applied"),
 ];
 /// The error statuses of a request without a body.
 const READ_ERROR_STATUSES: [&str; 5] = ["400", "401", "403", "429", "503"];
@@ -77,10 +78,11 @@ fn description() -> Value {
         "components": {
             "parameters": {
                 "TimeoutMs": {"name": "Fen-Timeout-Ms", "in": "header", "schema": u64::schema(),
-                    "description": "How long the caller waits; 10 s unless said, one minute at most"},
+                    "description": "The request timeout; defaults to 10 s, at most one minute"},
                 "Read": {"name": "Fen-Read", "in": "header", "schema": {"type": "string", "enum": ["member"]},
-                    "description": "`member`: any member of the shard may answer, as it has the books; the answer bears Fen-Age-Ms. \
-                        Unless said the leader answers, and everything answered before is in it"},
+                    "description": "`member`: any replica of the shard may serve the read from its own, possibly \
+                         stale, state; the response carries Fen-Age-Ms. By default the leader serves the \
+                         read, which reflects every earlier acknowledged write"},
             },
             "responses": error_responses.collect::<Map<String, Value>>(),
             "schemas": components,
@@ -93,7 +95,7 @@ fn schemas() -> Value {
     let text = String::schema;
     let (amount, flags) = (Minor::<u128>::schema(), Vec::<String>::schema());
     let error = object([
-        ("field", "Path of what is wrong, such as events[0].flags[1]", text(), ""),
+        ("field", "Path of the invalid field, such as events[0].flags[1]", text(), ""),
         ("reason", "", text(), ""),
     ]);
     let data =
@@ -213,7 +215,7 @@ fn route_operation(route: &Route) -> Value {
         }
     };
     let error_responses = ERROR_RESPONSES.iter().map(|(_, status, _)| *status).filter(is_possible);
-    let responses = responses("What was asked for", content, error_responses);
+    let responses = responses("Success", content, error_responses);
     let mut operation = value!({"operationId": route.name, "summary": route.summary, "parameters": parameters, "responses": responses});
     if let Some((content_type, schema, example)) = body {
         operation["requestBody"] =
@@ -234,7 +236,7 @@ fn report_operation(report: &ReportRoute) -> Value {
     let error_responses = ERROR_RESPONSES.iter().map(|(_, status, _)| *status);
     let error_responses = error_responses.filter(|status| READ_ERROR_STATUSES.contains(status) || is_single && *status == "404");
     value!({"operationId": operation_id(report), "summary": report.description.trim(), "parameters": parameters,
-        "responses": responses("What was asked for", Some(("application/json", schema)), error_responses)})
+        "responses": responses("Success", Some(("application/json", schema)), error_responses)})
 }
 
 /// Returns a report's operation id: `lookup_loans` becomes the singular `lookupLoan`, and `get_account_loans`
@@ -255,7 +257,7 @@ pub(super) async fn serve_description(RawQuery(query): RawQuery) -> Response {
     match query.as_deref().unwrap_or_default() {
         "" => json(StatusCode::OK, DESCRIPTION.to_string()),
         "numbers=text" => json(StatusCode::OK, with_numbers_as_text(DESCRIPTION.clone()).to_string()),
-        _other => error(StatusCode::BAD_REQUEST, "", "known is `numbers=text`"),
+        _other => error(StatusCode::BAD_REQUEST, "", "the only supported query is `numbers=text`"),
     }
 }
 
@@ -263,7 +265,7 @@ fn with_numbers_as_text(mut description: Value) -> Value {
     stringify_large_integers(&mut description);
     let numbers_header = value!({
         "name": "Fen-Numbers", "in": "header", "required": true,
-        "description": "Whole numbers that can pass 2^53 come as strings",
+        "description": "Integers that can exceed 2^53 are returned as strings",
         "schema": {"type": "string", "enum": ["text"], "default": "text"}
     });
     let paths = description["paths"].as_object_mut().into_iter().flat_map(|paths| paths.iter_mut());
@@ -310,7 +312,7 @@ mod tests {
         let current = serde_json::to_string_pretty(&description()).unwrap() + "\n";
         if std::fs::read_to_string(path).unwrap() != current {
             std::fs::write(path, current).unwrap();
-            panic!("{path} was out of date; it is written anew");
+            panic!("{path} was out of date and has been regenerated");
         }
     }
 

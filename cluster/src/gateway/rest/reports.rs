@@ -49,9 +49,9 @@ impl<'a> ReportQuery<'a> {
         let known: Vec<&str> = known.iter().map(|parameter| parameter.name).collect();
         match pairs.iter().find(|(name, _)| !known.contains(name)) {
             Some((name, _)) if known.is_empty() => {
-                Err(invalid_field(name, "is not known here: nothing can be asked for"))
+                Err(invalid_field(name, "is not a known parameter: this path takes none"))
             }
-            Some((name, _)) => Err(invalid_field(name, format!("is not known here; known are {}", known.join(", ")))),
+            Some((name, _)) => Err(invalid_field(name, format!("is not a known parameter; expected one of {}", known.join(", ")))),
             None => Ok(Self { pairs }),
         }
     }
@@ -116,7 +116,7 @@ pub(super) fn malformed_reply(reason: impl Into<String>) -> ExecuteError {
 pub(super) fn json_response(result: Result<Option<String>, ExecuteError>, call: &Call) -> Response {
     match result {
         Err(reason) => error_response(&reason),
-        Ok(None) => error(StatusCode::NOT_FOUND, "id", "there is none with this id"),
+        Ok(None) => error(StatusCode::NOT_FOUND, "id", "no record has this id"),
         Ok(Some(body)) => {
             let mut response = json(StatusCode::OK, body);
             if let Some(age) = call.age_ms() {
@@ -181,7 +181,7 @@ pub(super) fn general_ledger(page: PageRequest<'_>) -> PageResponse<'_> {
         let as_of = query.day("as_of")?.map(BusinessDate::get);
         let reply = gateway.general_ledger(wire::GeneralLedgerRequest { as_of }, call).await?;
         let lines: Option<Vec<_>> = reply.lines.iter().map(reports::line).collect();
-        let lines = lines.ok_or_else(|| malformed_reply("a sum that is no number"))?;
+        let lines = lines.ok_or_else(|| malformed_reply("a sum in the reply is not a valid number"))?;
         Ok(Some(report::trial_balance(&lines)))
     })
 }

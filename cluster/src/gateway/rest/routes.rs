@@ -59,38 +59,38 @@ const fn required(name: &'static str, kind: ParameterKind, description: &'static
     Parameter { name, kind, description, is_required: true }
 }
 
-const FROM: Parameter = optional("from", Date, "The first business date, as 2026-03-01");
+const FROM: Parameter = optional("from", Date, "The first business date, such as 2026-03-01");
 const TO: Parameter = optional("to", Date, "The last business date");
 const BY: Parameter = optional(
     "by",
     OneOf(&["booked", "value"]),
-    "Which date of an entry must lie between these: booked unless said",
+    "Which date of an entry the range applies to; defaults to booked",
 );
 const NEWEST: Parameter = optional("newest", Flag, "Newest first");
-const LIMIT: Parameter = optional("limit", SmallInteger, "At most so many, 1 to 8189; 100 unless said");
-const AFTER: Parameter = optional("after", Text, "`next` of the page before");
-const WHO: Parameter = optional("who", Flag, "Adds who asked for each transfer, and who released it: asked_by");
+const LIMIT: Parameter = optional("limit", SmallInteger, "Maximum number of results, 1 to 8189; defaults to 100");
+const AFTER: Parameter = optional("after", Text, "The `next` cursor of the previous page");
+const WHO: Parameter = optional("who", Flag, "Adds asked_by: the caller who submitted each transfer and the one who approved it");
 const LEDGER: Parameter = optional("ledger", LargeInteger, "Currency or asset");
 const CODE: Parameter = optional("code", SmallInteger, "The code of transfers and accounts");
 const LEDGERS: Parameter = optional("ledger", Text, "Currency or asset, a range");
 const CODES: Parameter = optional("code", Text, "A range");
-const IDS: Parameter = optional("id", Text, "Range of ids: LOW..HIGH with both ends, LOW.., ..HIGH, or one value");
+const IDS: Parameter = optional("id", Text, "Range of ids: LOW..HIGH (inclusive), LOW.., ..HIGH, or a single value");
 const REFERENCE: Parameter = optional("reference", Text, "user_data_128, a range");
 const DATA_64: Parameter = optional("user_data_64", Text, "A range");
 const DATA_32: Parameter = optional("user_data_32", Text, "A range");
-const FLAGS: Parameter = optional("flags", Text, "Flags that it must have, separated by commas");
-const WITHOUT: Parameter = optional("without", Text, "Flags that it must not have");
+const FLAGS: Parameter = optional("flags", Text, "Flags that must be set, separated by commas");
+const WITHOUT: Parameter = optional("without", Text, "Flags that must not be set");
 
 pub(super) const STATEMENT: &[Parameter] = &[FROM, TO, BY, NEWEST, LIMIT, AFTER, WHO];
 pub(super) const LOAN_STATEMENT: &[Parameter] = &[NEWEST, LIMIT, WHO];
-pub(super) const GENERAL_LEDGER: &[Parameter] = &[optional("as_of", Date, "A business date; now unless said")];
+pub(super) const GENERAL_LEDGER: &[Parameter] = &[optional("as_of", Date, "A business date; defaults to now")];
 pub(super) const FEED: &[Parameter] = &[
     optional(
         "from",
         Text,
-        "The position of the last line that was dealt with; absent is the beginning of history",
+        "The position of the last line processed; omit it to start at the beginning of history",
     ),
-    optional("follow", Flag, "Wait for what comes, instead of ending when all is told"),
+    optional("follow", Flag, "Keep waiting for new changes instead of ending at the end of the feed"),
     LEDGER,
     CODE,
     optional("product", Text, "Postings and control accounts of one loan product"),
@@ -107,11 +107,11 @@ pub(super) const SEARCH_TRANSFERS: &[Parameter] = search![
     optional("debit", Text, "The debited account"),
     optional("credit", Text, "The credited account"),
     optional("amount", Text, "A range, in minor units"),
-    optional("pending", Text, "What it posts or voids, a range"),
+    optional("pending", Text, "The id of the pending transfer that it posts or voids, a range"),
     optional("timeout", Text, "Seconds, a range"),
 ];
 pub(super) const SEARCH_ACCOUNTS: &[Parameter] = search![
-    optional("customer", LargeInteger, "The upper half of the id, or all of it where that is zero"),
+    optional("customer", LargeInteger, "The upper half of the id, or the whole id if the upper half is zero"),
     optional("debits_pending", Text, "A range"),
     optional("debits_posted", Text, "A range"),
     optional("credits_pending", Text, "A range"),
@@ -120,7 +120,7 @@ pub(super) const SEARCH_ACCOUNTS: &[Parameter] = search![
 pub(super) const TURNOVER: &[Parameter] = &[
     FROM,
     TO,
-    optional("by_day", Flag, "Every day by itself"),
+    optional("by_day", Flag, "Report each day separately"),
     optional("account", Text, "The entries of one account"),
     LEDGER,
     CODE,
@@ -134,23 +134,23 @@ pub(super) const EXPORT_TRANSFERS: &[Parameter] = &[
 ];
 pub(super) const EXPORT_ACCOUNTS: &[Parameter] = &[FROM, TO, LEDGERS, CODES];
 pub(super) const HEADS: &[Parameter] =
-    &[optional("shard", LargeInteger, "One shard only"), optional("books", Flag, "The digest of all the books too")];
+    &[optional("shard", LargeInteger, "One shard only"), optional("books", Flag, "Also return the digest of the entire ledger state")];
 pub(super) const INCLUSION: &[Parameter] = &[
     required("shard", LargeInteger, "The shard"),
-    required("transfer", Text, "Its id"),
-    required("records", LargeInteger, "How many records the digest covers"),
-    optional("who", Flag, "Also the records before it that say who asked for it"),
+    required("transfer", Text, "The transfer id"),
+    required("records", LargeInteger, "The number of records that the digest covers"),
+    optional("who", Flag, "Also return the preceding records that identify its submitter"),
 ];
 pub(super) const CONSISTENCY: &[Parameter] = &[
     required("shard", LargeInteger, "The shard"),
-    required("older", LargeInteger, "Records of the older digest"),
-    required("newer", LargeInteger, "Records of the newer digest"),
+    required("older", LargeInteger, "The number of records in the older digest"),
+    required("newer", LargeInteger, "The number of records in the newer digest"),
 ];
 /// Parameters that are parsed as a `fen exec` filter.
 const ENTRIES: &[Parameter] = &[
     LIMIT,
-    optional("debits", Flag, "Entries that debit the account; true unless said"),
-    optional("credits", Flag, "Entries that credit it; true unless said"),
+    optional("debits", Flag, "Include entries that debit the account; defaults to true"),
+    optional("credits", Flag, "Include entries that credit the account; defaults to true"),
     optional("reversed", Flag, "Newest first"),
     optional("timestamp_min", LargeInteger, "Inclusive, nanoseconds since 1970"),
     optional("timestamp_max", LargeInteger, "Inclusive"),
@@ -159,7 +159,7 @@ const ENTRIES: &[Parameter] = &[
 const NUMBERS: &[Parameter] = &[optional(
     "numbers",
     OneOf(&["text"]),
-    "`text`: for clients whose numbers are doubles; their calls ask for stamps as strings",
+    "`text`: for clients whose numbers are doubles; their calls request timestamps as strings",
 )];
 
 /// The success response of a route.
@@ -229,12 +229,12 @@ pub(super) fn reply(result: &Value) -> Value {
 }
 
 pub(super) fn outcome() -> Value {
-    let balances = json!({"description": "Where `balances` was set; null where it was refused",
+    let balances = json!({"description": "Present if `balances` was set; null if the event was rejected",
         "oneOf": [{"$ref": "#/components/schemas/Balances"}, {"type": "null"}]});
     json!({"type": "object", "required": ["timestamp", "status"], "properties": {
         "timestamp": {"type": "integer", "format": "int64"},
-        "status": {"type": "string", "description": "`created`, `exists`, or the first rule that refuses it"},
-        "opening_balance": {"type": "string", "description": "Status of the transfer that was to open the account's balance"},
+        "status": {"type": "string", "description": "`created`, `exists`, or the first rule that rejected the event"},
+        "opening_balance": {"type": "string", "description": "Status of the transfer that posts the account's opening balance"},
         "debit_balances": balances, "credit_balances": balances}})
 }
 
@@ -284,14 +284,14 @@ fn totals() -> Value {
     object([("ledgers", "", json!({"type": "array", "items": totals}), "")])
 }
 
-const PACKED: &str = "At most 8,189 records of 128 bytes, little-endian, as the log has them. Each is answered by 16 bytes: \
-    timestamp (8), number of the status (2), nothing (6).";
+const PACKED: &str = "At most 8,189 records of 128 bytes, little-endian, in the log's layout. The response has 16 bytes \
+     per record: timestamp (8), status number (2), padding (6).";
 
 /// All routes except reports.
 pub(crate) const ROUTES: &[Route] = &[
     post(
         ("/v1/commands", "executeCommand"),
-        "Any command of `fen exec`",
+        "Executes any `fen exec` command",
         RouteResponse::Json(|| reply(&json!({}))),
         || {
             let op = json!({"type": "string", "description": "The command's name"});
@@ -301,42 +301,43 @@ pub(crate) const ROUTES: &[Route] = &[
     ),
     post(
         ("/v1/accounts", "createAccounts"),
-        "Opens accounts, with limits and opening balances where they are given",
+        "Opens accounts, with optional limits and opening balances",
         RouteResponse::Json(outcomes),
         || events("AccountEvent", &json!({}), &json!({"id": "1", "ledger": 156, "code": 1})),
     ),
     get(
         ("/v1/accounts/{id}", "lookupAccount"),
-        "An account, its limit, and what is reserved on it, at one moment",
+        "Returns an account with its limit and reserved amounts, read at one point in time",
         ByContent,
         &[],
         RouteResponse::Found(PositionResponse::schema),
     ),
     get(
         ("/v1/accounts/{id}/transfers", "getAccountTransfers"),
-        "An account's transfers, the oldest first",
+        "Lists an account's transfers, oldest first",
         ByContent,
         ENTRIES,
         RouteResponse::Json(|| reply(&TransferResponse::schema())),
     ),
     get(
         ("/v1/accounts/{id}/balances", "getAccountBalances"),
-        "An account's balances after each of its transfers, the oldest first; the account needs the history flag",
+        "Lists an account's balances after each of its transfers, oldest first; requires the \
+         account's history flag",
         ByContent,
         ENTRIES,
         RouteResponse::Json(|| reply(&BalanceLineResponse::schema())),
     ),
     get(
         ("/v1/accounts/{id}/statement", "getAccountStatement"),
-        "A page of an account's statement: entries with the balance after each. One of the bank's own accounts is told of its parts \
-         on all shards, in the order of their stamps",
+        "Returns a page of an account's statement: entries with the balance after each. For an \
+         internal bank account, the parts on all shards are merged in timestamp order",
         requires(Op::ReadTransfers),
         STATEMENT,
         RouteResponse::Found(StatementResponse::schema),
     ),
     post(
         ("/v1/transfers", "createTransfers"),
-        "Posts transfers; with `balances` each result tells both accounts' balances after it",
+        "Posts transfers; with `balances`, each result includes the resulting balances of both accounts",
         RouteResponse::Json(outcomes),
         || {
             let example = json!({"id": "9", "debit_account_id": "1", "credit_account_id": "2", "amount": "100", "ledger": 156, "code": 1});
@@ -364,14 +365,15 @@ pub(crate) const ROUTES: &[Route] = &[
     ),
     get(
         ("/v1/records/statuses", "getStatuses"),
-        "The names of statuses by their numbers, which are for ever; a later release may add some",
+        "Lists status names by number. Numbers never change; later releases may add more",
         Unrestricted,
         &[],
         RouteResponse::Json(statuses),
     ),
     post(
         ("/v1/products", "putProduct"),
-        "Puts a product in force, on every shard: terms and rules by the names of `fen exec`'s put_product",
+        "Activates a product on every shard; terms and rules use the field names of put_product in \
+         `fen exec`",
         RouteResponse::Json(outcomes),
         || {
             let example = json!({"id": 1, "ledger": 156, "annual_rate": "12", "periods": 3, "period": {"unit": "month", "every": 1}});
@@ -380,20 +382,21 @@ pub(crate) const ROUTES: &[Route] = &[
     ),
     post(
         ("/v1/loans/{what}", "createLoanEvents"),
-        "An event of a loan, or several in `events`",
+        "Applies one loan event, or several in `events`",
         RouteResponse::Json(outcomes),
         loan_event,
     ),
     get(
         ("/v1/loans/{what}/statement", "getLoanStatement"),
-        "What one loan's events posted",
+        "Lists the postings of one loan's events",
         requires(Op::ReadLoans),
         LOAN_STATEMENT,
         RouteResponse::Found(LoanStatementResponse::schema),
     ),
     post(
         ("/v1/day-ends", "closeDays"),
-        "Closes a day on every shard; interrupted, the cluster goes on with it, and the same call waits for it",
+        "Closes a business day on every shard; if the call is interrupted, the cluster continues, \
+         and repeating the call waits for completion",
         RouteResponse::Json(|| reply(&json!({}))),
         || {
             let through = json!({"type": "string", "format": "date"});
@@ -404,112 +407,119 @@ pub(crate) const ROUTES: &[Route] = &[
     ),
     get(
         ("/v1/day-ends", "getDayEnd"),
-        "How far day-end is: as far as the shard that is behind",
+        "Returns the progress of end-of-day processing, which is that of the slowest shard",
         requires(Op::ReadProducts),
         &[],
         RouteResponse::Json(DayEndResponse::schema),
     ),
     get(
         ("/v1/trial-balance", "getTrialBalance"),
-        "What each ledger adds up to, over all shards",
+        "Returns the totals of each ledger over all shards",
         requires(Op::ReadSums),
         &[],
         RouteResponse::Json(totals),
     ),
     get(
         ("/v1/feed", "readFeed"),
-        "What happened, from any position on: newline-delimited JSON, one change a line, each shard's in its own order. Going on from \
-         the position of the last line that was dealt with gives every change at least once; where the connection ends early, ask \
-         again. Lines are {position, change, account or transfer}, change being opened, transfer, expired or burned; or {position, \
-         gap} for a stretch of history that cannot be read",
+        "Streams the change feed from any position as newline-delimited JSON, one change per line, \
+         ordered within each shard. Resuming from the position of the last processed line delivers \
+         every change at least once; if the connection ends early, reconnect. Lines are {position, \
+         change, account or transfer}, where change is opened, transfer, expired or burned; or \
+         {position, gap} for a range of history that cannot be read",
         requires(Op::ReadFeed),
         FEED,
         RouteResponse::Stream("application/x-ndjson"),
     ),
     get(
         ("/v1/general-ledger", "getGeneralLedger"),
-        "The sums of accounts by ledger and code, over all shards: now, or at the end of a business date",
+        "Returns account totals by ledger and code over all shards, either now or at the end of a \
+         business date",
         requires(Op::ReadSums),
         GENERAL_LEDGER,
         RouteResponse::Json(TrialBalanceResponse::schema),
     ),
     get(
         ("/v1/portfolio", "getPortfolio"),
-        "The loan book by product, class, stage, age and vintage, over all shards",
+        "Returns the loan portfolio by product, class, stage, age and vintage, over all shards",
         requires(Op::ReadSums),
         &[],
         RouteResponse::Json(PortfolioResponse::schema),
     ),
     get(
         ("/v1/search/transfers", "searchTransfers"),
-        "Transfers by every field and range, combined. A payment between two shards is told once, from payer to payee",
+        "Searches transfers by any combination of fields and ranges. A cross-shard payment is \
+         returned once, from payer to payee",
         requires(Op::Search),
         SEARCH_TRANSFERS,
         RouteResponse::Json(TransferPageResponse::schema),
     ),
     get(
         ("/v1/search/accounts", "searchAccounts"),
-        "Accounts by every field and range, combined, as they are now. One of the bank's own has the sums of its parts",
+        "Searches the current state of accounts by any combination of fields and ranges. An internal \
+         bank account shows the sums of its parts",
         requires(Op::Search),
         SEARCH_ACCOUNTS,
         RouteResponse::Json(AccountPageResponse::schema),
     ),
     get(
         ("/v1/turnover", "getTurnover"),
-        "Sums and counts by ledger and code, over a period or day by day. A transfer between two shards counts once",
+        "Returns sums and counts by ledger and code, for a period or per day. A cross-shard transfer \
+         is counted once",
         requires(Op::ReadSums),
         TURNOVER,
         RouteResponse::Json(TurnoversResponse::schema),
     ),
     get(
         ("/v1/export/transfers", "exportTransfers"),
-        "All records of a range as CSV, a head and a row a record, shard after shard, as of the moment when it begins; what cannot be \
-         read breaks it off",
+        "Exports all records in a range as CSV, with a header and one row per record, shard by \
+         shard, as of the start of the export; unreadable history aborts the response",
         requires(Op::Export),
         EXPORT_TRANSFERS,
         RouteResponse::Stream("text/csv"),
     ),
     get(
         ("/v1/export/accounts", "exportAccounts"),
-        "All accounts as CSV, in the order of their opening; the dates are those of opening",
+        "Exports all accounts as CSV in the order they were opened; the date range selects the \
+         opening date",
         requires(Op::Export),
         EXPORT_ACCOUNTS,
         RouteResponse::Stream("text/csv"),
     ),
     get(
         ("/v1/proof/heads", "getProofHeads"),
-        "What a digest says of each shard; whoever has the key signs it",
+        "Returns the digest contents of each shard, for the key holder to sign",
         requires(Op::ReadHeads),
         HEADS,
         RouteResponse::Json(head),
     ),
     get(
         ("/v1/proof/inclusion", "proveInclusion"),
-        "That a transfer is among the first records of a shard: {records, root, record, index, covered, path}, and excerpt {first, \
-         records, path} where who is set",
+        "Proves that a transfer is among the first records of a shard: {records, root, record, \
+         index, covered, path}, plus excerpt {first, records, path} if `who` is set",
         requires(Op::Prove),
         INCLUSION,
         RouteResponse::Json(any_object),
     ),
     get(
         ("/v1/proof/consistency", "proveConsistency"),
-        "That a shard's history begins with its own earlier one: {records, older_root, newer_root, path}",
+        "Proves that a shard's history extends its earlier history: {records, older_root, \
+         newer_root, path}",
         requires(Op::ReadHeads),
         CONSISTENCY,
         RouteResponse::Json(any_object),
     ),
-    get(("/v1/openapi.json", "getDescription"), "This description", Unrestricted, NUMBERS, RouteResponse::Plain),
-    get(("/metrics", "getMetrics"), "Figures for Prometheus", Unrestricted, &[], RouteResponse::Plain),
+    get(("/v1/openapi.json", "getDescription"), "Returns this API description", Unrestricted, NUMBERS, RouteResponse::Plain),
+    get(("/metrics", "getMetrics"), "Returns Prometheus metrics", Unrestricted, &[], RouteResponse::Plain),
     get(
         ("/healthz", "isAlive"),
-        "Whether the process can go on; 503 with the reason where it has to be started again",
+        "Liveness check; returns 503 with the reason if the process must be restarted",
         Unrestricted,
         &[],
         RouteResponse::Plain,
     ),
     get(
         ("/readyz", "isReady"),
-        "Whether the node should get traffic; 503 with why not, a reason a line",
+        "Readiness check; returns 503 with one reason per line if the node should not receive traffic",
         Unrestricted,
         &[],
         RouteResponse::Plain,

@@ -79,7 +79,7 @@ async fn refresh_loop(issuer: Weak<Issuer>, config: TokensConfig, refresh_trigge
         let read = match address(&config.keys) {
             Some(address) => {
                 let request = tokio::time::timeout(FETCH_TIMEOUT, fetch(&address, config.keys_authority.as_deref()));
-                request.await.unwrap_or_else(|_elapsed| Err("no answer in time".to_owned()))
+                request.await.unwrap_or_else(|_elapsed| Err("request timed out".to_owned()))
             }
             None => std::fs::read_to_string(&config.keys).map_err(|error| error.to_string()),
         };
@@ -87,7 +87,7 @@ async fn refresh_loop(issuer: Weak<Issuer>, config: TokensConfig, refresh_trigge
         let delay = match read.and_then(|keys| issuer.set_keys(&keys)) {
             Ok(()) => REFRESH_INTERVAL,
             Err(reason) => {
-                tracing::warn!(keys = config.keys, reason, "the token issuer's keys cannot be read");
+                tracing::warn!(keys = config.keys, reason, "cannot load the token issuer's keys");
                 if issuer.has_keys() { REFRESH_INTERVAL } else { RETRY_INTERVAL }
             }
         };
@@ -102,7 +102,7 @@ async fn refresh_loop(issuer: Weak<Issuer>, config: TokensConfig, refresh_trigge
 }
 
 async fn fetch(address: &Uri, ca_file: Option<&Path>) -> Result<String, String> {
-    let host = address.host().ok_or("the address names no host")?;
+    let host = address.host().ok_or("the URL has no host")?;
     let is_tls = address.scheme() == Some(&Scheme::HTTPS);
     let port = address.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
     let name = host.trim_matches(['[', ']']);
@@ -110,7 +110,7 @@ async fn fetch(address: &Uri, ca_file: Option<&Path>) -> Result<String, String> 
     if !is_tls {
         return get(address, stream).await;
     }
-    let ca_file = ca_file.ok_or("https needs keys_authority, the authority of its certificate in PEM")?;
+    let ca_file = ca_file.ok_or("https requires keys_authority: the PEM file of the CA that signed the issuer's certificate")?;
     let pem = std::fs::read(ca_file).map_err(|error| format!("{}: {error}", ca_file.display()))?;
     let mut roots = RootCertStore::empty();
     for root in CertificateDer::pem_slice_iter(&pem) {
@@ -145,10 +145,10 @@ async fn get(
     let body = to_bytes(Body::new(response.into_body()), KEYS_BYTES_MAX).await;
     connection_task.abort();
     if status != StatusCode::OK {
-        return Err(format!("it answers {status}"));
+        return Err(format!("the issuer returned {status}"));
     }
     let body = body.map_err(|error| error.to_string())?;
-    String::from_utf8(body.to_vec()).map_err(|_| "the answer is not UTF-8".to_owned())
+    String::from_utf8(body.to_vec()).map_err(|_| "the response is not valid UTF-8".to_owned())
 }
 
 #[cfg(test)]

@@ -225,12 +225,13 @@ impl Progress {
 }
 
 fn malformed_chunk() -> BackupError {
-    BackupError::Client(ClientError::Garbled("a piece of a backup"))
+    BackupError::Client(ClientError::Garbled("a backup chunk"))
 }
 
 fn corrupt(part: &wire::BackupPart, description: &str) -> BackupError {
     BackupError::Rejected(format!(
-        "shard {} on node {}: {description} is damaged there; the node repairs it from the others: back up again in a while",
+        "shard {} on node {}: {description} is corrupt; the node will repair it from other replicas, \
+         so retry the backup later",
         part.group, part.node
     ))
 }

@@ -48,7 +48,8 @@ impl RestorePoint {
     pub fn parse_time(text: &str) -> Result<u64, String> {
         let time: Option<jiff::Timestamp> = text.trim().parse().ok();
         time.and_then(|time| u64::try_from(time.as_nanosecond()).ok()).ok_or_else(|| {
-            format!("'{text}' is not a moment: write it with its zone, such as 2026-12-20T14:30:05+08:00")
+            format!("'{text}' is not a valid timestamp: write it with its time zone, such as \
+                 2026-12-20T14:30:05+08:00")
         })
     }
 
@@ -124,7 +125,7 @@ pub(super) fn archive_disk(path: &Path) -> Result<RealDisk, BackupError> {
 pub(super) fn backup_before(backup_dir: &BackupDirectory, target: &RestorePoint) -> Result<String, BackupError> {
     let (mut any_has_log_times, names) = (false, backup_dir.backups()?);
     if names.is_empty() {
-        return Err(reject(format!("{}: there is no finished backup", backup_dir.path.display())));
+        return Err(reject(format!("{}: no completed backup found", backup_dir.path.display())));
     }
     for name in names.into_iter().rev() {
         let Some(starts) = starts(backup_dir, &backup_dir.read_manifest(&name)?)? else { continue };
@@ -136,12 +137,14 @@ pub(super) fn backup_before(backup_dir: &BackupDirectory, target: &RestorePoint)
     let (backup_dir, time) = (backup_dir.path.display(), RestorePoint::format_time(target.nanoseconds));
     Err(reject(if any_has_log_times {
         format!(
-            "{backup_dir}: no backup is from before {time}; ask for a later moment, or name the folder with earlier ones"
+            "{backup_dir}: no backup was taken before {time}; choose a later time, or specify a \
+             directory with earlier backups"
         )
     } else {
         format!(
-            "{backup_dir}: its backups can be restored as they are only: an earlier release has taken them, or wrote the logs; \
-             backups taken after `fen cluster upgrade` can be brought to any later moment"
+            "{backup_dir}: its backups cannot be rolled forward, because an earlier release took \
+             them or wrote the logs; backups taken after `fen cluster upgrade` can be restored to \
+             any later point in time"
         )
     }))
 }
@@ -202,12 +205,13 @@ impl ArchivedLogs {
     /// Finds the part of each log up to the target time, and checks that it is complete.
     pub(super) fn open(backup_dir: &BackupDirectory, manifest: &Manifest, target: &RestorePoint) -> Result<Self, BackupError> {
         let starts = starts(backup_dir, manifest)?.ok_or_else(|| {
-            reject("this backup can be restored as it is only: leave --until out, or take one after `fen cluster upgrade`")
+            reject("this backup cannot be rolled forward: omit --until, or take a new backup after `fen \
+                 cluster upgrade`")
         })?;
         let until = target.nanoseconds;
         if let Some(start) = starts.values().find(|start| start.latest > until) {
             let time = RestorePoint::format_time(start.latest);
-            return Err(reject(format!("the backup is of {time}, after that moment: name an earlier one")));
+            return Err(reject(format!("the backup is from {time}, which is after the target time: specify an earlier backup")));
         }
         let cluster =
             u128::from_str_radix(&manifest.cluster, 16).map_err(|error| reject(error.to_string()))?;
@@ -220,9 +224,9 @@ impl ArchivedLogs {
         let first_to_end = contiguous.iter().map(|(group, log)| (group, log.until)).min_by_key(|(_, end)| *end);
         if let Some((group, end)) = first_to_end.filter(|(_, end)| *end <= until) {
             return Err(reject(format!(
-                "{}: the log of {} ends at {}, so no later moment can be restored",
+                "{}: the log of {} ends at {}, so no later point in time can be restored",
                 target.archive.display(),
-                if *group == 0 { "the directory".to_owned() } else { format!("shard {group}") },
+                if *group == 0 { "the cluster directory".to_owned() } else { format!("shard {group}") },
                 RestorePoint::format_time(end.saturating_sub(1)),
             )));
         }
@@ -289,7 +293,8 @@ impl ArchivedLogs {
                     }
                     if log_time_of(GroupId(group), &entry_batch) == 0 {
                         return Err(reject(
-                            "an earlier release wrote a part of the logs: they restore to backups only",
+                            "part of the logs was written by an earlier release, so a backup can be \
+                             restored but not rolled forward",
                         ));
                     }
                     entry_batches.push((entry.position, entry_batch));
@@ -303,11 +308,12 @@ impl ArchivedLogs {
     pub(super) fn directory(&self, stored: DirectoryBackup) -> Result<DirectoryBackup, BackupError> {
         let shards: Vec<u32> = stored.directory().shards.iter().map(|shard| shard.group).collect();
         let log: Vec<_> = self.entry_batches(0).collect::<Result<Vec<_>, _>>()?.concat();
-        let stored = stored.replay(&log).map_err(|error| reject(format!("the directory's log: {error}")))?;
+        let stored = stored.replay(&log).map_err(|error| reject(format!("cannot replay the cluster directory's log: {error}")))?;
         let replayed = stored.directory();
         if replayed.active_split().is_some() || !replayed.shards.iter().map(|shard| shard.group).eq(shards) {
             return Err(reject(
-                "a shard was added between the backup and that moment: restore a moment before, or use a backup taken after it",
+                "a shard was added between the backup and the target time: restore to a time before \
+                 it was added, or use a backup taken afterwards",
             ));
         }
         Ok(stored)
@@ -324,7 +330,7 @@ impl ArchivedLogs {
         group: u32,
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<(), BackupError> {
-        let replay_error = |error: io::Error| reject(format!("shard {group}: its log cannot be applied: {error}"));
+        let replay_error = |error: io::Error| reject(format!("shard {group}: cannot replay its log: {error}"));
         let sizes = self.parts.get(&group).into_iter().flat_map(|part| &part.files).map(|file| file.bytes);
         for (entry_batches, bytes) in self.entry_batches(group).zip(sizes) {
             for (position, entry_batch) in entry_batches? {
@@ -344,7 +350,7 @@ impl ArchivedLogs {
         (mark, skipped): (SnapshotMark, Vec<FailedCommand>),
         on_progress: &mut dyn FnMut(u64),
     ) -> Result<(), BackupError> {
-        let replay_error = |error: io::Error| reject(format!("shard {group}: its log cannot be applied: {error}"));
+        let replay_error = |error: io::Error| reject(format!("shard {group}: cannot replay its log: {error}"));
         // Use no threads, so that nothing holds the directory open when this returns.
         let executor = Executor::Tasks(Arc::new(NoDelay));
         let (supported_behaviour, disk_space) = (Release::CURRENT.behaviour, DiskSpace::default());

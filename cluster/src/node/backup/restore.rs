@@ -93,7 +93,7 @@ fn standby(
     (site, archive): (&str, &Path),
 ) -> Result<Standby, BackupError> {
     let starts = point_in_time::starts(backup_dir, manifest)?.ok_or_else(|| {
-        let reason = "nobody can go on from this backup: take one after `fen cluster upgrade`";
+        let reason = "this backup cannot be rolled forward: take a new one after `fen cluster upgrade`";
         BackupError::Rejected(reason.to_owned())
     })?;
     let reached = starts.values().map(|start| start.latest).max().unwrap_or_default();
@@ -112,12 +112,12 @@ fn restore_all(
         (Some(name), _) => name.to_owned(),
         (None, Some(target)) => point_in_time::backup_before(backup_dir, target)?,
         (None, None) => backup_dir.backups()?.pop().ok_or_else(|| {
-            BackupError::Rejected(format!("{}: there is no finished backup", backup_dir.path.display()))
+            BackupError::Rejected(format!("{}: no completed backup found", backup_dir.path.display()))
         })?,
     };
     let manifest = backup_dir.read_manifest(&backup)?;
     let stored = DirectoryBackup::read(&backup_dir.read_contents(&manifest.directory)?);
-    let stored = stored.map_err(|error| BackupError::Rejected(format!("{backup}: its directory: {error}")))?;
+    let stored = stored.map_err(|error| BackupError::Rejected(format!("{backup}: cannot read its cluster directory: {error}")))?;
     let logs = target.map(|target| ArchivedLogs::open(backup_dir, &manifest, target)).transpose()?;
     let stored = match &logs {
         Some(logs) => logs.directory(stored)?,
@@ -128,7 +128,7 @@ fn restore_all(
     let selected: Vec<&Config> =
         configs.iter().filter(|config| only.is_none_or(|only| only == config.node)).collect();
     if selected.is_empty() {
-        return Err(BackupError::Rejected("none of the configurations is that node's".to_owned()));
+        return Err(BackupError::Rejected("no configuration matches the specified node".to_owned()));
     }
     let skipped = |group| (group, stored.directory().skipped_in(group));
     let skipped_commands = manifest.shards.iter().map(|part| skipped(part.group)).collect();
@@ -169,14 +169,14 @@ fn nodes(configs: &[Config], manifest: &Manifest) -> Result<BTreeMap<u64, NodeEn
     };
     let nodes: BTreeMap<u64, NodeEntry> = configs.iter().map(entry).collect::<Result<_, BackupError>>()?;
     if nodes.len() != configs.len() {
-        return reject("a node is named twice".to_owned());
+        return reject("a node is listed more than once".to_owned());
     }
     let id = |text: &str| u128::from_str_radix(text, 16).ok();
     let mut clusters = configs.iter().map(|config| id(&config.cluster));
     if clusters.clone().any(|cluster| cluster == id(&manifest.cluster)) {
         return reject(format!(
-            "cluster: {} is the id of the cluster that the backup was taken of; a new one needs an id of its own, so that \
-             their nodes never mix",
+            "cluster: {} is the id of the cluster that was backed up; the new cluster needs its own \
+             id, so that their nodes never connect to each other",
             manifest.cluster
         ));
     }
@@ -215,7 +215,8 @@ impl RestoreJob<'_> {
             for name in ["log", "shards", "directory"] {
                 if data.join(name).exists() {
                     return Err(BackupError::Rejected(format!(
-                        "{}: it holds a node's data; name an empty folder in node {}'s configuration",
+                        "{}: already contains a node's data; specify an empty directory in node {}'s \
+                         configuration",
                         data.display(),
                         config.node
                     )));

@@ -79,7 +79,7 @@ pub fn span(backup_dir: impl Into<BackupDirectory>, archive: &Path, prune: bool)
     }
     let cluster = manifests.last().map(|manifest| manifest.cluster.clone()).unwrap_or_default();
     let id = u128::from_str_radix(&cluster, 16).map_err(|_none| {
-        BackupError::Rejected(format!("{}: there is no finished backup", backup_dir.path.display()))
+        BackupError::Rejected(format!("{}: no completed backup found", backup_dir.path.display()))
     })?;
     let disk = archive_disk(archive)?;
     let mut span = RestorableSpan::default();
@@ -100,7 +100,7 @@ pub fn span(backup_dir: impl Into<BackupDirectory>, archive: &Path, prune: bool)
     }
     if needed.is_empty() {
         return Err(BackupError::Rejected(format!(
-            "{}: its backups can be restored as they are only; take one after `fen cluster upgrade`",
+            "{}: its backups cannot be rolled forward; take a new one after `fen cluster upgrade`",
             backup_dir.path.display()
         )));
     }

@@ -1,6 +1,6 @@
 //! Checks the bytes of snapshots and backups against those of released versions. See `compat/README.md`.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use super::{Manifest, ShardPart, VERSION};
 use crate::shard::cross_shard_transfer::steps;

@@ -166,9 +166,9 @@ impl Archiver {
         let error = self.run_round(&mut state, group).await.err().unwrap_or_default();
         if error != state.status.error {
             if error.is_empty() {
-                tracing::info!(group = group.id().0, "its log is archived again");
+                tracing::info!(group = group.id().0, "log archiving has resumed");
             } else {
-                tracing::error!(group = group.id().0, fault = %error, "its log cannot be archived; payments go on");
+                tracing::error!(group = group.id().0, fault = %error, "cannot archive the log; payments are not affected");
             }
         }
         if !error.is_empty() {
@@ -359,7 +359,7 @@ impl Archiver {
         }
         if state.has_files {
             let missing =
-                format!("entries {} to {} are not in the log any more", state.position.next, first_index - 1);
+                format!("entries {} to {} are no longer in the log", state.position.next, first_index - 1);
             let since = state.gap_since.get_or_insert_with(Instant::now);
             if since.elapsed() < self.windows(GAP_TIMEOUT_WINDOWS) {
                 return Err(format!("{missing} of this node"));
@@ -368,7 +368,8 @@ impl Archiver {
             tracing::error!(
                 group = group.id().0,
                 %missing,
-                "the archive has a gap: take a backup now, from which on any moment can be restored again"
+                "the log archive has a gap: take a backup now to allow point-in-time recovery from \
+                 here on"
             );
         }
         (state.position.next, state.gap_since, state.previous) = (first_index, None, None);
@@ -393,7 +394,7 @@ impl Archiver {
             files::put(&*disk, &path, &bytes, writer)?;
             // A failed merge is harmless: the entries are archived either way.
             if let Err(error) = merge_completed(&*disk, owner, &range, writer) {
-                tracing::warn!(group = group.0, fault = %error, "files of its log archive are not merged");
+                tracing::warn!(group = group.0, fault = %error, "cannot merge log archive files");
             }
             if is_new_bucket {
                 Catalogue::open(&*disk, owner)?.write(&*disk, owner, writer)?;

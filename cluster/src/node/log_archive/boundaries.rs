@@ -90,7 +90,7 @@ mod tests {
         for skipped in [1, 5, 68, 69, 70, 71, 500, 4_094, 4_095, 4_096] {
             let later = files(&log(1 + skipped as u64, &timestamps[skipped..]));
             let same = all.iter().filter(|first| later.contains(first)).count();
-            assert!(later.len() - same <= 1, "only the first of them is another one: {skipped}");
+            assert!(later.len() - same <= 1, "only the first file differs: {skipped}");
         }
     }
 

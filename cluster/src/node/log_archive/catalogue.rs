@@ -85,7 +85,7 @@ impl Catalogue {
             let path = bucket.join(&name);
             match files::read_summary(disk, &path, owner) {
                 Ok(range) if (range.first, range.last) == (first, last) => self.ranges.push(range),
-                Ok(_other) => self.corrupt.push(format!("{} bears another one's name", path.display())),
+                Ok(_other) => self.corrupt.push(format!("{}: the file name does not match its content", path.display())),
                 Err(error @ ArchiveError::Io { .. }) => return Err(error),
                 Err(error) => self.corrupt.push(error.to_string()),
             }
@@ -220,7 +220,7 @@ mod tests {
         let path = group_dir(OWNER).join("catalogue");
         for offset in 0..disk.open(&path).unwrap().size().unwrap() {
             assert!(disk.flip(&path, offset, 3));
-            assert_eq!(chain(&disk, 1), expected, "made again: byte {offset}");
+            assert_eq!(chain(&disk, 1), expected, "rebuilt after corrupting byte {offset}");
             assert!(disk.flip(&path, offset, 3));
         }
 

@@ -99,7 +99,7 @@ fn merge(
                 entries.extend(decoded.into_iter().filter(|entry| entry.index >= next));
             }
             Err(error) => {
-                tracing::warn!(fault = %error, "a file of the log archive is not merged with its neighbours");
+                tracing::warn!(fault = %error, "skipping the merge of an unreadable log archive file");
                 return Ok(None);
             }
         }
@@ -170,7 +170,7 @@ mod tests {
         // An archive that was started in the middle of a block.
         let small = write_files(&disk, (4_000, 2 * BLOCK_ENTRIES), 700);
         merge_completed(&disk, OWNER, &small[2], 1).unwrap();
-        assert_eq!(index_ranges(&disk).len(), small.len(), "not before a block is whole");
+        assert_eq!(index_ranges(&disk).len(), small.len(), "no merge before a block is complete");
         merge_completed(&disk, OWNER, small.last().unwrap(), 1).unwrap();
         assert_eq!(index_ranges(&disk), [(4_000, 4_699), (4_700, 2 * BLOCK_ENTRIES - 1)]);
         let entries = read(&disk, OWNER, &small[3]).unwrap().entries;
@@ -197,7 +197,7 @@ mod tests {
         let path = path_of(OWNER, &blocks[3]);
         assert!(disk.flip(&path, 200, 1));
         merge_completed(&disk, OWNER, blocks.last().unwrap(), 1).unwrap();
-        assert_eq!(index_ranges(&disk).len(), blocks.len(), "nothing is lost that could still be read");
+        assert_eq!(index_ranges(&disk).len(), blocks.len(), "no readable data is lost");
         assert!(disk.flip(&path, 200, 1));
         merge_completed(&disk, OWNER, blocks.last().unwrap(), 1).unwrap();
         assert_eq!(index_ranges(&disk), [(1 << 16, (2 << 16) - 1)]);

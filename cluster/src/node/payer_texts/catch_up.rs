@@ -29,7 +29,7 @@ pub(crate) async fn run(router: Router) {
         for (id, entry) in directory.nodes.iter().filter(|(id, _)| NodeId(**id) != router.node()) {
             let sync_peer = SyncPeer { router: &router, node: NodeId(*id), address: &entry.peer_address };
             if let Err(error) = sync_peer.sync().await {
-                tracing::debug!(peer = id, fault = %error, "what payers wrote is compared with a peer's later");
+                tracing::debug!(peer = id, fault = %error, "cannot synchronise payer texts with a peer; retrying later");
             }
         }
     }

@@ -33,7 +33,7 @@ impl Round<'_> {
         };
         match result {
             Ok(description) => self.steps.push(format!("{name}: {description}")),
-            Err(error) => self.steps.push(format!("{name}: its next step waits: {error}")),
+            Err(error) => self.steps.push(format!("{name}: the next step is blocked: {error}")),
         }
     }
 
@@ -43,23 +43,23 @@ impl Round<'_> {
         if shard_split.let_go_at.is_none() {
             for node in &shard_split.shard.wanted {
                 if !self.router.hosts_shard(NodeId(*node), child_id).await {
-                    return Ok(format!("node {node} gets a copy of shard {parent}"));
+                    return Ok(format!("node {node} is receiving a copy of shard {parent}"));
                 }
             }
             self.submit_split_command(parent_id, kind::RELEASE, group, shard_split).await?;
             let response = self.call(parent_id, &PeerRequest::ReadIndex).await?;
             let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
             let at =
-                at.map_err(|_| ServeError::Unavailable("the parent's place cannot be read".to_owned()))?;
+                at.map_err(|_| ServeError::Unavailable("cannot read the parent shard's log index".to_owned()))?;
             self.change(&DirectoryChange::SplitReleased { group, at }).await;
-            return Ok(format!("shard {parent} has let customers go"));
+            return Ok(format!("shard {parent} has released its customers"));
         }
         if !self.reconcile_group(child_id, &shard_split.shard.wanted, &[]).await {
-            return Ok(format!("its members get what is new on shard {parent}"));
+            return Ok(format!("its replicas are catching up with shard {parent}"));
         }
         if !shard_split.is_whole {
             self.change(&DirectoryChange::Whole { group }).await;
-            return Ok("its members are complete".to_owned());
+            return Ok("its replicas are complete".to_owned());
         }
         self.submit_split_command(child_id, kind::TAKE_OVER, parent, shard_split).await?;
         self.submit_split_command(parent_id, kind::CLOSE, group, shard_split).await?;
@@ -76,8 +76,8 @@ impl Round<'_> {
         self.submit_split_command(GroupId(shard_split.parent), kind::RESUME, group, shard_split).await?;
         self.change(&DirectoryChange::SplitDone { group }).await;
         Ok(match end {
-            SplitOutcome::Open => "it is there".to_owned(),
-            SplitOutcome::GivenUp => "it is given up: its only copy was lost".to_owned(),
+            SplitOutcome::Open => "split completed".to_owned(),
+            SplitOutcome::GivenUp => "split aborted: its only copy was lost".to_owned(),
         })
     }
 

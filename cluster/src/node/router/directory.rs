@@ -83,7 +83,7 @@ impl Router {
             }
             PeerRequest::Report => {
                 let reply = self.recent.report().await;
-                let reply = reply.ok_or_else(|| GroupError::Rejected("the node is only starting".to_owned()))?;
+                let reply = reply.ok_or_else(|| GroupError::Rejected("the node is still starting".to_owned()))?;
                 Ok(Bytes::from(reply.encode_to_vec()))
             }
             PeerRequest::Plan => {
@@ -97,7 +97,7 @@ impl Router {
                 group.read_index().await?;
                 let to = to.ids.first().copied().map(NodeId);
                 let to = to.filter(|to| group.status().voters.contains(to)).ok_or_else(|| {
-                    GroupError::Rejected("the directory has no such voter to hand over to".to_owned())
+                    GroupError::Rejected("the leadership transfer target is not a voter of the cluster directory".to_owned())
                 })?;
                 group.transfer_leadership(to).await?;
                 Ok(Bytes::new())

@@ -114,7 +114,7 @@ impl Router {
 fn no_quorum_message(replicas: &[u64], rejections: &[(u64, String)]) -> Option<String> {
     let rejecting: Vec<_> = rejections.iter().filter(|(peer, _)| replicas.contains(peer)).collect();
     let (peer, reason) = rejecting.first().filter(|_| rejecting.len() * 2 >= replicas.len())?;
-    Some(format!("node {peer} refuses this node: {reason}"))
+    Some(format!("node {peer} rejects this node: {reason}"))
 }
 
 /// Returns whether a request submits a step that was caused by an entry in another shard's log.
@@ -140,7 +140,7 @@ impl ForwardHandler for Router {
             let peer_request = if peer_request::is_decodable_by(local_protocol, &request) {
                 PeerRequest::decode(request)
             } else {
-                Err("a question of a later protocol".to_owned())
+                Err("the request uses a newer protocol version".to_owned())
             };
             let response = match peer_request {
                 Err(reason) => Err(ServeError::Rejected(reason)),
@@ -182,9 +182,9 @@ mod tests {
         };
         let expected = Some("node 1 refuses this node: it was replaced".to_owned());
         assert_eq!(no_quorum_message(&[1, 2, 3], &rejections(&[1, 3])), expected);
-        assert_eq!(no_quorum_message(&[1, 2, 3], &rejections(&[1])), None, "the others may elect one");
+        assert_eq!(no_quorum_message(&[1, 2, 3], &rejections(&[1])), None, "the other replicas can elect a leader");
         assert_eq!(no_quorum_message(&[1, 2], &rejections(&[1])), expected);
-        assert_eq!(no_quorum_message(&[2, 3, 4], &rejections(&[1, 5])), None, "they are not asked");
+        assert_eq!(no_quorum_message(&[2, 3, 4], &rejections(&[1, 5])), None, "the rejecting nodes are not replicas");
         assert_eq!(no_quorum_message(&[], &rejections(&[1])), None);
     }
 }

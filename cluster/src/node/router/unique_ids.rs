@@ -108,7 +108,7 @@ impl Router {
             Some(IdState::Free) => Ok(true),
             Some(IdState::Announced) if local_group.0 < other.0 => Ok(false),
             Some(IdState::Announced | IdState::Taken) => Err(ServeError::Busy),
-            None => Err(ServeError::Unavailable("a shard's answer cannot be read".to_owned())),
+            None => Err(ServeError::Unavailable("malformed response from a shard".to_owned())),
         }
     }
 }

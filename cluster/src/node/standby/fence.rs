@@ -48,7 +48,7 @@ pub(super) fn write(
     value: &impl Serialize,
     writer: u64,
 ) -> Result<(), ArchiveError> {
-    let mut bytes = serde_json::to_vec(value).expect("plain data");
+    let mut bytes = serde_json::to_vec(value).expect("plain data always serialises");
     bytes.push(b'\n');
     files::put(disk, path, &bytes, writer)
 }
@@ -100,7 +100,8 @@ impl FenceWatch {
     pub(crate) async fn check_at_startup(&self) {
         if tokio::time::timeout(INITIAL_CHECK_TIMEOUT, self.check()).await.is_err() {
             tracing::warn!(
-                "the log archive does not answer: whether another site takes this one's place is not known yet"
+                "the log archive is not responding: cannot yet determine whether another site has \
+                 taken over"
             );
         }
     }
@@ -110,7 +111,7 @@ impl FenceWatch {
         let path = cluster_dir(self.cluster).join(FENCE);
         // An unavailable archive is reported by its writer.
         if let Ok(Ok(Some(fence))) = self.executor.run_blocking(move || read::<SiteFence>(&*disk, &path)).await {
-            tracing::error!(reason = fence.message(), "this node serves nobody from now on");
+            tracing::error!(reason = fence.message(), "site is fenced: this node has stopped serving clients");
             self.state().set_fence(fence);
         }
     }
@@ -126,7 +127,7 @@ impl FenceWatch {
             {
                 let change = DirectoryChange::Site(Box::new(SiteChange::Fence(fence)));
                 if let Err(error) = self.router.change(&change, Instant::now() + TIMEOUT).await {
-                    tracing::warn!(fault = %error, "the directory has yet to hear that another site takes this one's place");
+                    tracing::warn!(fault = %error, "failed to record the fence in the cluster directory");
                 }
             }
             if directory.fence.is_some() {

@@ -119,7 +119,7 @@ impl Follower {
             if !error.is_empty() {
                 self.logs.clear();
                 if error != self.state().error() {
-                    tracing::error!(fault = %error, "the other site cannot be followed");
+                    tracing::error!(fault = %error, "replication from the other site failed");
                 }
             }
             let delay = if error.is_empty() { ROUND_INTERVAL } else { RETRY_DELAY };
@@ -248,11 +248,11 @@ impl Follower {
         let (disk, fence, writer) = (disk.clone(), new_fence.clone(), self.router.node().0);
         match self.run_blocking(move || fence::put(&*disk, cluster, &fence, writer)).await {
             Ok(existing) if existing.site != new_fence.site => {
-                return Err(format!("site {} has taken over already: this one stays as it is", existing.site));
+                return Err(format!("site {} has already taken over: this site remains a standby", existing.site));
             }
             Ok(_fence) => self.fence_error.clear(),
             Err(error) => {
-                tracing::error!(fault = %error, "the other site cannot be shut out by its archive: fen cluster fence, there");
+                tracing::error!(fault = %error, "cannot fence the other site through its archive: run fen cluster fence on that site");
                 self.fence_error = error;
             }
         }
@@ -273,7 +273,7 @@ impl Follower {
         let request = PeerRequest::Follow(entries.encode());
         let response = self.router.request(GroupId(group), &request, Instant::now() + ROUND_TIMEOUT).await;
         let response = response.map_err(|error| format!("shard {group}: {error}"))?;
-        let (position, feed) = response.bytes.split_first_chunk().ok_or("a shard's answer cannot be read")?;
+        let (position, feed) = response.bytes.split_first_chunk().ok_or("malformed response from a shard")?;
         Ok((u64::from_le_bytes(*position), String::from_utf8_lossy(feed).into_owned()))
     }
 
@@ -317,13 +317,15 @@ impl Follower {
         if !has_any {
             // Otherwise an unmounted directory would look like an idle site.
             let error = format!(
-                "{} has none of the other site's logs: is it mounted, and do copies come?",
+                "{} contains no logs of the other site: check that it is mounted and that files are \
+                 being copied to it",
                 standby.archive.display()
             );
             self.obstacle = Some(error.clone());
             return Err(error);
         }
-        let split = "the other site has added a shard: follow it anew, from a backup taken after that (fen cluster follow)";
+        let split = "the other site has added a shard: reinitialise the standby from a backup taken after that \
+             (fen cluster follow)";
         let blocked =
             self.logs.iter().find_map(|(group, log)| Some(format!("{}: {}", name(*group), log.blocked()?)));
         let gap = self.logs.iter().find_map(|(group, log)| {
@@ -342,8 +344,9 @@ impl Follower {
             missing.filter(|_| parts.is_empty() && self.advanced_at.elapsed() > GAP_TIMEOUT)
         {
             return Err(format!(
-                "entry {entry} of {} is missing in the archive, and later ones are there. Unless its copy is late, the other site's \
-                 archive has a gap: follow it anew, from a backup taken after that (fen cluster follow)",
+                "entry {entry} of {} is missing from the archive, but later entries are present. \
+                 Unless its copy is delayed, the other site's archive has a gap: reinitialise the \
+                 standby from a backup taken after the gap (fen cluster follow)",
                 name(group)
             ));
         }
@@ -364,7 +367,7 @@ impl Follower {
                 return Ok((group, position));
             }
             Err(format!(
-                "shard {group}: it has entry {position} of the log that it follows, and is to have {expected}"
+                "shard {group}: at entry {position} of the replicated log, expected {expected}"
             ))
         });
         let shard_positions = try_join_all(appends).await?.into_iter().collect();
@@ -427,7 +430,8 @@ impl Follower {
         for (group, (position, _)) in &shard_positions {
             if *position != 0 && standby.places.get(group) != Some(position) {
                 return Err(format!(
-                    "shard {group} has more of the other site's log than the others: its archive has to be there for a moment longer"
+                    "shard {group} has replicated more of the other site's log than the other \
+                     shards: the archive must stay available a little longer"
                 ));
             }
         }
@@ -441,7 +445,7 @@ impl Follower {
             None => format!("the fence could not be written to its log archive: {}", self.fence_error),
         };
         self.change(SiteChange::TakenOver { feed, fence_fault: fence_error, stopped_at }).await?;
-        tracing::warn!(site = standby.site, "this site has taken over");
+        tracing::warn!(site = standby.site, "failover complete: this site has taken over");
         Ok(())
     }
 }

@@ -248,7 +248,7 @@ mod tests {
         assert_eq!((indexes(&log.take(44)), indexes(&log.take(45))), (vec![], vec![6, 7]));
         ArchivePosition { next: 12, time: 80 }.write(&disk, OWNER, 1).unwrap();
         log.read_new(&disk).unwrap();
-        assert_eq!((log.complete_until(), log.missing()), (50, Some(9)), "entries 9 to 11 have not come");
+        assert_eq!((log.complete_until(), log.missing()), (50, Some(9)), "entries 9 to 11 have not arrived");
         write_file(&disk, 9, &[60, 70, 75]);
         log.read_new(&disk).unwrap();
         assert_eq!((log.complete_until(), indexes(&log.take(89)), log.last_released()), (90, vec![8, 9, 10, 11], 11));

@@ -71,11 +71,11 @@ impl CallerEntry {
             return if body.is_empty() {
                 Ok(Self::default())
             } else {
-                Err("a caller without a name".to_owned())
+                Err("caller record has no name".to_owned())
             };
         };
         let name = String::from_utf8(name.to_vec()).ok().filter(|name| name.len() <= NAME_MAX);
-        let name = name.ok_or("a caller whose name cannot be read")?;
+        let name = name.ok_or("caller name is not valid UTF-8 or is too long")?;
         Ok(Self { grants_version: u32::from_le_bytes(*grants_version), name })
     }
 }

@@ -111,7 +111,7 @@ impl ShardLedger {
         for (step, event) in steps.iter().zip(events) {
             let waiting_outcome =
                 Outcome { timestamp: self.shard.book().clock(), status: Status::PendingTransferNotFound };
-            let mut next = || outcomes.next().ok_or_else(|| invalid_entry("each event has an outcome"));
+            let mut next = || outcomes.next().ok_or_else(|| invalid_entry("every event must have an outcome"));
             let (outcome, state) = match step {
                 SourceStep::Wait(pending) if self.is_awaiting_decision(*pending) => (waiting_outcome, Disposition::RetryAfterDecision),
                 // Already decided, or just rejected, so no notification will follow.
@@ -287,7 +287,7 @@ impl ShardLedger {
         (target, caller): (u32, u32),
         outcome: Outcome<Status>,
     ) -> io::Result<(Outcome<Status>, Disposition)> {
-        let (requested, _) = steps::unmark_cross_shard(event).ok_or_else(|| invalid_entry("what is sent has a target"))?;
+        let (requested, _) = steps::unmark_cross_shard(event).ok_or_else(|| invalid_entry("a cross-shard payment must have a target"))?;
         if outcome.status == Status::Created {
             let balancing = TransferFlags::BALANCING_DEBIT;
             let on_reserved = Some(requested.id).filter(|_| requested.flags.contains(balancing));
@@ -336,10 +336,10 @@ impl ShardLedger {
         target: u32,
         outcome: Outcome<Status>,
     ) -> io::Result<(Outcome<Status>, Disposition)> {
-        let (requested, _) = steps::unmark_cross_shard(event).ok_or_else(|| invalid_entry("what is reserved has a target"))?;
+        let (requested, _) = steps::unmark_cross_shard(event).ok_or_else(|| invalid_entry("a cross-shard reservation must have a target"))?;
         let requested = &requested;
         if outcome.status == Status::Created {
-            let hold = self.find(requested.id)?.ok_or_else(|| invalid_entry("a reservation has a record"))?;
+            let hold = self.find(requested.id)?.ok_or_else(|| invalid_entry("a reservation must have a record"))?;
             let (amount, timestamp) = (hold.amount, hold.timestamp);
             self.cross_shard_transfers.insert(CrossShardTransfer::out(Transfer { amount, timestamp, ..*requested }, target));
             return Ok((outcome, Disposition::InFlight));
@@ -377,7 +377,7 @@ impl ShardLedger {
     fn on_resolved(&mut self, end: &Transfer, outcome: Outcome<Status>) -> io::Result<(Outcome<Status>, Disposition)> {
         if outcome.status == Status::Created {
             let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
-            let record = self.find(end.id)?.ok_or_else(|| invalid_entry("a post has a record"))?;
+            let record = self.find(end.id)?.ok_or_else(|| invalid_entry("a post or void must have a record"))?;
             let stage = if posts { Stage::Posting } else { Stage::Voiding };
             let amount = if posts { record.amount } else { Amount::ZERO };
             self.cross_shard_transfers.advance(end.pending_id, stage, amount);
@@ -403,7 +403,7 @@ impl ShardLedger {
                 results.push((PackedResult { timestamp: self.shard.book().clock(), status: 0 }, Disposition::Known));
                 continue;
             };
-            let status = decision.status().ok_or_else(|| invalid_entry("a verdict of a later release"))?;
+            let status = decision.status().ok_or_else(|| invalid_entry("decision status from a later release"))?;
             let result = PackedResult { timestamp: open.transfer.timestamp, status: status.number() };
             if open.has_one_record() {
                 let amount = if status == Status::Created { Ok(decision.amount) } else { Err(status) };
@@ -441,7 +441,7 @@ impl ShardLedger {
         if is_pending {
             settles.push(settle(decision, status));
         } else if status == Status::Created {
-            return Err(invalid_entry("what is out without a timeout stays reserved"));
+            return Err(invalid_entry("an in-flight transfer without a timeout must remain reserved"));
         }
         self.cross_shard_transfers.remove(decision.id);
         Ok(())
@@ -458,7 +458,7 @@ impl ShardLedger {
             let expired = voids && outcome.status == Status::PendingTransferExpired;
             if outcome.status != Status::Created && !expired {
                 return Err(invalid_entry(format!(
-                    "a reservation against clearing cannot be ended: {}",
+                    "cannot post or void a reservation against a clearing account: {}",
                     outcome.status
                 )));
             }
@@ -484,7 +484,7 @@ impl ShardLedger {
             let outcomes = self.post_transfers(proposal, events)?;
             for ((event, index), outcome) in events.iter().zip(&decisions.indexes[first..last]).zip(outcomes) {
                 if outcome.status != Status::Created {
-                    return Err(invalid_entry(format!("what was sent cannot be decided: {}", outcome.status)));
+                    return Err(invalid_entry(format!("cannot apply the decision for a cross-shard payment: {}", outcome.status)));
                 }
                 let (result, _) = &mut results[*index];
                 result.timestamp = outcome.timestamp;
@@ -547,7 +547,7 @@ impl ShardLedger {
             | Command::Behave(_)
             | Command::Caller(_)
             | Command::Unreadable { .. }
-            | Command::Pulse => return Err(invalid_entry("no command that ends a reservation")),
+            | Command::Pulse => return Err(invalid_entry("expected a command that posts or voids a reservation")),
         };
         Ok(replies::pack(&reply))
     }

@@ -75,7 +75,7 @@ impl ShardLedger {
     }
 
     pub(super) fn apply_split_command(&mut self, proposal: u64, number: u16, body: &[u8]) -> io::Result<()> {
-        let command = SplitCommand::read_from_bytes(body).map_err(|_| invalid_entry("a shard split of another size"))?;
+        let command = SplitCommand::read_from_bytes(body).map_err(|_| invalid_entry("invalid size of a shard split command"))?;
         match number {
             kind::RELEASE => self.release_slots(proposal, &command),
             kind::TAKE_OVER => self.take_over(proposal),
@@ -160,7 +160,7 @@ impl ShardLedger {
             let (source, target) =
                 if moves { (command.other, self.number) } else { (self.number, command.other) };
             let account =
-                clearing_account(source, target, transfer.ledger).ok_or_else(|| invalid_entry("no such pair"))?;
+                clearing_account(source, target, transfer.ledger).ok_or_else(|| invalid_entry("no clearing account for this pair of shards"))?;
             clearing.add(account, transfer.ledger);
             let requested = Transfer {
                 id: step_id(transfer.id, Step::Hold),
@@ -190,7 +190,7 @@ impl ShardLedger {
                 continue;
             }
             let timestamp =
-                self.find(hold.id)?.ok_or_else(|| invalid_entry("a reservation has a record"))?.timestamp;
+                self.find(hold.id)?.ok_or_else(|| invalid_entry("a reservation must have a record"))?.timestamp;
             self.cross_shard_transfers.insert(cross_shard.reserved_at(timestamp));
         }
         self.post_in_chunks(proposal, &voids)?;
@@ -244,7 +244,7 @@ impl ShardLedger {
             return Ok(());
         };
         let incoming = slot_ownership.leaving.filter(|leaving| leaving.to == self.number);
-        let served = incoming.ok_or_else(|| invalid_entry("a copy that is not for this shard"))?.slots;
+        let served = incoming.ok_or_else(|| invalid_entry("the copy was not made for this shard"))?.slots;
         self.drain_parent_funds(proposal, slot_ownership.shard)?;
         self.shard.split_loans(&served, Side::Child);
         let source = slot_ownership.shard;
@@ -317,7 +317,7 @@ impl ShardLedger {
         self.open_clearing(proposal, &clearing)?;
         for status in self.post_in_chunks(proposal, &events)? {
             if status != Status::Created {
-                return Err(invalid_entry(format!("an account of the bank's own cannot be split: {status}")));
+                return Err(invalid_entry(format!("cannot split one of the bank's own accounts: {status}")));
             }
         }
         Ok(())

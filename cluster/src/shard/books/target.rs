@@ -28,7 +28,7 @@ impl ShardLedger {
         let mut has_arrivals = false;
         for transfer in requested {
             let account = clearing_account(source, target, transfer.ledger)
-                .ok_or_else(|| invalid_entry("a leg from nowhere"))?;
+                .ok_or_else(|| invalid_entry("no clearing account for the leg's source shard"))?;
             clearing.add(account, transfer.ledger);
             let has_one_record = transfer.flags.contains(TransferFlags::TO_ELSEWHERE);
             has_arrivals |= has_one_record;

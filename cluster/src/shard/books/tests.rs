@@ -1,7 +1,7 @@
 //! Compares a ledger that is split into two shards with one that is never split, given the same customers,
 //! payments, reservations, loans and days.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod operations;
 
@@ -177,7 +177,7 @@ impl Bank {
                 let is_post = open.stage() == Stage::Posting;
                 let end = if is_post { LegEnd::post(id, open.posted) } else { LegEnd::void(id) };
                 let response = self.apply(target, kind::END, &steps::encode_step(pair, &[end]));
-                assert_eq!(records::unpack_results(&response).unwrap()[0].status, 0, "a leg can be ended");
+                assert_eq!(records::unpack_results(&response).unwrap()[0].status, 0, "the leg can be posted or voided");
                 self.apply(source, kind::ENDED, id.as_bytes());
             }
         }
@@ -194,7 +194,7 @@ impl Bank {
         } else if let ExecCommand::Loans(_, events) = command {
             LoanCommand::Orders(events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect())
         } else {
-            panic!("no loan command: {json}")
+            panic!("not a loan command: {json}")
         };
         let shards = customer_number.map_or(0..self.shards.len(), |customer_number| {
             let home = self.home(customer(customer_number));
@@ -250,7 +250,7 @@ impl Bank {
         between_steps(self);
         let mut child = copy(&mut self.shards[0], 2);
         let early = child.apply(self.now, kind::OUT, &[]).unwrap();
-        assert_eq!(&early[..], WRONG_SHARD, "a copy takes nothing before it has taken over");
+        assert_eq!(&early[..], WRONG_SHARD, "a copy accepts nothing before it has taken over");
         between_steps(self);
         let to_child = SplitCommand::new(1, staying(), moving());
         for _attempt in 0..2 {
@@ -371,7 +371,7 @@ fn split_shards_match_an_unsplit_ledger() {
         id += 10;
         for event in [pay(id, f, s, 1), pay(id, f, BANK, 1), pay(id, s, f, 1), end(id, 1, None)] {
             let response = bank.apply(0, kind::OUT, event.as_bytes());
-            assert_eq!(&response[..], WRONG_SHARD, "who moves waits: {event:?}");
+            assert_eq!(&response[..], WRONG_SHARD, "moving customers must wait: {event:?}");
         }
         assert_eq!(&bank.loans(Some(moves[0]), &repay(id, moves[0], 5))[0][..], WRONG_SHARD);
         assert_same_result(&mut unsplit, bank, pay(id + 1, s, t, 1));
@@ -486,14 +486,14 @@ fn timestamps_that_ran_ahead_converge_monotonically() {
     let mut last = clock(&bank);
     for _second in 0..11 {
         bank.advance_seconds(1);
-        assert!(clock(&bank) > last, "time goes on");
+        assert!(clock(&bank) > last, "time advances");
         last = clock(&bank);
     }
-    assert_eq!(held(&bank), 0, "a reservation of five seconds is not held for an hour");
+    assert_eq!(held(&bank), 0, "a five-second reservation is not held for an hour");
     while clock(&bank) > bank.now + SECOND {
         bank.advance_seconds(60);
-        assert!(clock(&bank) > last, "time goes on");
+        assert!(clock(&bank) > last, "time advances");
         last = clock(&bank);
     }
-    assert!(bank.now - started < 2 * 3_700 * SECOND, "an hour is made up for within two");
+    assert!(bank.now - started < 2 * 3_700 * SECOND, "an hour of skew is absorbed within two hours");
 }

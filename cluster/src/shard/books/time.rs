@@ -66,15 +66,15 @@ mod tests {
         clock = slew.next(clock, now);
         let reserved_at = clock;
         let expires_at = slew.wall_time_at(clock, reserved_at + 5 * SECOND);
-        assert_eq!(expires_at, now + 10 * SECOND, "late by its own length, and not by an hour");
+        assert_eq!(expires_at, now + 10 * SECOND, "late by its own duration, not by an hour");
         while clock > now {
             now += SECOND;
             let next = slew.next(clock, now);
-            assert!(next > clock, "it never stands still");
+            assert!(next > clock, "ledger time never stops");
             clock = next;
         }
-        assert!(now - start < 2 * HOUR + 10 * SECOND, "an hour is made up for within two");
-        assert_eq!(slew.next(clock, now + SECOND), now + SECOND, "from then on it is real time");
+        assert!(now - start < 2 * HOUR + 10 * SECOND, "an hour of skew is recovered within two hours");
+        assert_eq!(slew.next(clock, now + SECOND), now + SECOND, "ledger time follows real time again");
         assert_eq!(slew.wall_time_at(now, now + SECOND), now + SECOND);
     }
 
@@ -84,6 +84,6 @@ mod tests {
         let clock = slew.next(0, 100 * SECOND);
         assert_eq!(slew.next(clock, 40 * SECOND), clock);
         assert_eq!(slew.next(clock, 42 * SECOND), clock + SECOND);
-        assert_eq!(slew.wall_time_at(clock, clock + 90 * SECOND), clock + 90 * SECOND, "met before then");
+        assert_eq!(slew.wall_time_at(clock, clock + 90 * SECOND), clock + 90 * SECOND, "the clocks converge before then");
     }
 }

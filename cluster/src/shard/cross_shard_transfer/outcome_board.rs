@@ -75,7 +75,7 @@ impl WaitingListeners {
         let row = self.free.pop().unwrap_or_else(|| {
             self.rows.push(awaited);
             let row = u32::try_from(self.rows.len()).ok().and_then(RowNumber::new);
-            row.expect("fewer than 2^32 payments are under way")
+            row.expect("fewer than 2^32 payments are in flight")
         });
         let first = self.first(awaited.id, awaited.milestone);
         let next = first.and_then(|first| self.rows[index_of(first)].next.replace(row));
@@ -270,7 +270,7 @@ mod tests {
         assert_eq!((received(&second), received(&third)), (vec![], vec![(1, 5), (0, 0)]));
         drop((second, third));
         let waiting = locked(&board.waiting);
-        assert!(waiting.index.is_empty() && waiting.inboxes.is_empty(), "nobody waits");
+        assert!(waiting.index.is_empty() && waiting.inboxes.is_empty(), "no listener remains");
     }
 
     #[test]

@@ -241,7 +241,7 @@ pub fn shard_pair(body: &[u8]) -> (u32, u32) {
 pub fn decode_step<T: FromBytes + Immutable + KnownLayout>(
     body: &[u8],
 ) -> Result<((u32, u32), &[T]), String> {
-    let (header, rest) = body.split_at_checked(HEADER_BYTES).ok_or("a step without its shards")?;
+    let (header, rest) = body.split_at_checked(HEADER_BYTES).ok_or("step command lacks its shard header")?;
     Ok((shard_pair(header), read(rest)?))
 }
 

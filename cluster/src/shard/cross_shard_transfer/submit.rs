@@ -90,7 +90,7 @@ pub(crate) async fn submit_cross_shard(
 }
 
 fn timed_out() -> ServeError {
-    ServeError::Unavailable("a transfer between shards is still under way".to_owned())
+    ServeError::Unavailable("a cross-shard transfer is still in flight".to_owned())
 }
 
 /// Completes when this node loses leadership and can deliver no more results, or when the timeout expires.
@@ -125,7 +125,7 @@ async fn run_batch(
 ) -> Result<Vec<(PackedResult, Disposition)>, ServeError> {
     let aborted = aborted(proposer);
     tokio::pin!(aborted);
-    let malformed = || ServeError::Unavailable("the shard's answer cannot be read".to_owned());
+    let malformed = || ServeError::Unavailable("cannot decode the shard's response".to_owned());
     let mut final_results: Vec<Option<(PackedResult, Disposition)>> = vec![None; events.len()];
     let mut remaining: Vec<usize> = (0..events.len()).collect();
     while !remaining.is_empty() {

@@ -71,7 +71,7 @@ impl CrossShardTransfer {
     /// Sets the shard on which the transfer started.
     #[must_use]
     pub fn with_source(self, source: u32) -> Self {
-        let source = u16::try_from(source).expect("a shard's number has twelve bits");
+        let source = u16::try_from(source).expect("a shard number fits into twelve bits");
         Self { source: source.to_le_bytes(), ..self }
     }
 
@@ -236,10 +236,10 @@ impl CrossShardTable {
     /// Opens a cross-shard transfer.
     pub fn insert(&mut self, entry: CrossShardTransfer) {
         let id = entry.transfer.id;
-        assert!(self.find(id).is_none(), "a crossing is opened once");
+        assert!(self.find(id).is_none(), "a cross-shard transfer is opened only once");
         let slot = self.free.pop().unwrap_or_else(|| {
             self.rows.push(None);
-            u32::try_from(self.rows.len() - 1).expect("a shard has fewer than 2^32 open crossings")
+            u32::try_from(self.rows.len() - 1).expect("a shard has fewer than 2^32 open cross-shard transfers")
         });
         self.rows[row_index(slot)] = Some(CrossShardRow { entry, sequence: 0 });
         self.index.insert(hash_of(id.get()), slot);
@@ -248,8 +248,8 @@ impl CrossShardTable {
 
     /// Moves a transfer to another stage.
     pub fn advance(&mut self, id: TransferId, stage: Stage, posted: Amount) {
-        let slot = self.find(id).expect("an open crossing is moved on");
-        let row = self.rows[row_index(slot)].as_mut().expect("what is indexed has a row");
+        let slot = self.find(id).expect("only an open cross-shard transfer is advanced");
+        let row = self.rows[row_index(slot)].as_mut().expect("an indexed transfer has a row");
         (row.entry.stage, row.entry.posted) = (stage as u8, posted);
         self.enqueue(slot);
     }
@@ -290,7 +290,7 @@ impl CrossShardTable {
 
     /// Puts a transfer into the step queue or the expiry index, according to its stage.
     fn enqueue(&mut self, slot: u32) {
-        let row = self.rows[row_index(slot)].as_mut().expect("an open crossing has a row");
+        let row = self.rows[row_index(slot)].as_mut().expect("an open cross-shard transfer has a row");
         self.due_len -= usize::from(row.sequence != 0);
         row.sequence = 0;
         let expiry_key = (row.entry.expires_at, row.entry.transfer.id);
@@ -359,7 +359,7 @@ impl CrossShardTable {
 
     /// Restores one checkpoint page. Returns an error message if it is invalid.
     pub fn restore(&mut self, page: &[u8]) -> Result<(), String> {
-        let corrupt = || "a page of open crossings does not hold what it says".to_owned();
+        let corrupt = || "a checkpoint page of open cross-shard transfers is corrupt".to_owned();
         let (count, _) = page.split_first_chunk::<8>().ok_or_else(corrupt)?;
         let count = usize::try_from(u64::from_le_bytes(*count)).unwrap_or(usize::MAX);
         if page.len() != PAGE_BYTES || count > PER_PAGE {

@@ -1,7 +1,7 @@
 //! Tests with three shards' ledgers, in which the steps between them are delayed, lost, duplicated and
 //! reordered.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use super::steps::{self, LegEnd, LegDecision, Disposition, kind};
 use super::table::{CrossShardTable, Stage};
@@ -137,7 +137,7 @@ impl Environment {
             self.apply(entry.target, kind::END, &steps::encode_step((source, entry.target), &[end]));
         let result = records::unpack_results(&response).unwrap()[0];
         let status = Status::from_number(result.status).unwrap();
-        assert!(matches!(status, Status::Created | Status::Exists), "a leg can be ended: {status}");
+        assert!(matches!(status, Status::Created | Status::Exists), "ending a leg succeeds: {status}");
         if delivery.is_multiple_of(2) {
             self.apply(source, kind::ENDED, entry.transfer.id.as_bytes());
         }
@@ -210,13 +210,13 @@ impl Environment {
             match leg {
                 None => {
                     let released = self.shard_books(*source).shard().book().tail().resolution(hold.id).copied();
-                    assert!(released.is_some() && posts(released).is_none(), "refused: the payer has it back");
+                    assert!(released.is_some() && posts(released).is_none(), "rejected: the payer's funds are released");
                 }
                 Some(leg) if leg.flags.contains(TransferFlags::PENDING) => {
                     let resolution = self.shard_books(*source).shard().book().tail().resolution(hold.id).copied();
                     assert_eq!(posts(resolution), posts(ended), "both ends of a reservation agree");
                 }
-                Some(leg) => assert_eq!(posts(settled), Some(leg.amount), "posted once, on both sides alike"),
+                Some(leg) => assert_eq!(posts(settled), Some(leg.amount), "posted once, with the same amount on both sides"),
             }
         }
     }
@@ -392,7 +392,7 @@ fn rejections_match_local_statuses_and_are_final() {
             assert_eq!(more, (Status::ExistsWithDifferentAmount, Disposition::Final));
         } else if let Some(recorded) = recorded {
             assert_eq!(retry, (Status::Exists, Disposition::Known));
-            assert_eq!(recorded.status(), Some(status), "the target keeps its reason");
+            assert_eq!(recorded.status(), Some(status), "the target shard stores the rejection reason");
         } else {
             let expected = if status.burns_id() { Status::IdAlreadyFailed } else { status };
             assert_eq!(retry, (expected, Disposition::Final));

@@ -80,7 +80,7 @@ impl CheckpointWriter {
             let result = match written {
                 Ok(true) => Ok(store.current()),
                 Ok(false) => Err(io::Error::other(
-                    "the checkpoint was given up: its machine stops, or the disk is full",
+                    "the checkpoint was aborted: the state machine is stopping or the disk is full",
                 )),
                 Err(error) => Err(io::Error::other(error)),
             };
@@ -118,7 +118,7 @@ impl CheckpointWriter {
     /// Hands over more pages, or reports that the checkpoint is durable.
     pub(super) fn step(&mut self, shard: &mut Shard) -> io::Result<CheckpointStep> {
         let Some(in_progress) = &mut self.in_progress else {
-            return Err(io::Error::other("no checkpoint is under way"));
+            return Err(io::Error::other("no checkpoint is in progress"));
         };
         if let Some(pages) = &in_progress.pages {
             let next = in_progress.next.take().unwrap_or_else(|| {
@@ -148,7 +148,7 @@ impl CheckpointWriter {
                 Ok(CheckpointStep::Durable(durable))
             }
             Err(TryRecvError::Empty) => Ok(CheckpointStep::Waiting),
-            Err(TryRecvError::Disconnected) => Err(io::Error::other("the checkpoint's thread has stopped")),
+            Err(TryRecvError::Disconnected) => Err(io::Error::other("the checkpoint writer thread has stopped")),
         }
     }
 }

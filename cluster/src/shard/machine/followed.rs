@@ -134,7 +134,7 @@ impl Proposer {
     /// Proposes followed entries. Returns the shard's last entry of the followed log (0 if it follows none)
     /// and the end of its feed.
     pub(crate) async fn follow(&self, request: Bytes) -> Result<Bytes, ServeError> {
-        let malformed = || ServeError::Rejected("entries of a log that cannot be read".to_owned());
+        let malformed = || ServeError::Rejected("malformed entries of the followed log".to_owned());
         let FollowedEntries { mut entries, is_end } = FollowedEntries::decode(request).ok_or_else(malformed)?;
         if is_end {
             entries.push(EntryBatch { timestamp: self.now(), body: entry_batch::followed_ends() });
@@ -161,7 +161,7 @@ mod tests {
     async fn entries_are_proposed_in_order() {
         let (sender, mut log) = mpsc::channel(10_000);
         let propose = async |timestamp| {
-            sender.send(timestamp).await.expect("the log is there");
+            sender.send(timestamp).await.expect("the receiver is alive");
             Ok::<_, Infallible>(MachineResponse::default())
         };
         let entry = |timestamp| EntryBatch { timestamp, body: Bytes::new() };
@@ -178,7 +178,7 @@ mod tests {
         let bytes = request.encode();
         assert_eq!(FollowedEntries::decode(bytes.clone()), Some(request));
         for cut in [2, 14, bytes.len() - 1] {
-            assert_eq!(FollowedEntries::decode(bytes.slice(..cut)), None, "cut at {cut}");
+            assert_eq!(FollowedEntries::decode(bytes.slice(..cut)), None, "truncated at {cut}");
         }
         let own = EntryBatch { timestamp: 7, body: entry_batch::Packer::default().finish() };
         let own = FollowedEntries { entries: vec![own], is_end: false };

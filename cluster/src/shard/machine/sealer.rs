@@ -53,7 +53,7 @@ impl Sealer {
             let result = disk_space.retry_while_full(JournalError::is_full, || seal(&journal, &chunk));
             let result = match result {
                 Some(result) => result.map(|()| number).map_err(|error| error.to_string()),
-                None => Err("the disk is full: a segment of the journal cannot be written".to_owned()),
+                None => Err("cannot write a journal segment: the disk is full".to_owned()),
             };
             // If the state machine is gone, the chunk stays sealed. One notification covers all earlier
             // chunks.
@@ -74,7 +74,7 @@ impl Sealer {
                 Ok(sealed) => self.record_result(sealed),
                 Err(RecvTimeoutError::Timeout) => {}
                 Err(RecvTimeoutError::Disconnected) => {
-                    return Err(io::Error::other("the thread that seals has stopped"));
+                    return Err(io::Error::other("the sealer thread has stopped"));
                 }
             }
             self.submit_backlog()?;

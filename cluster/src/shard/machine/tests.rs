@@ -1,6 +1,6 @@
 //! Tests of a shard's state machine in isolation: the notifications that it sends to waiters.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use super::*;
 use crate::entry_batch::Packer;
@@ -73,7 +73,7 @@ fn waiter_is_notified_whichever_node_settles_the_payment() {
     let payment = Transfer { debit_account_id: customer(5), ..pay(3, customer(9), TransferFlags::NONE) };
     let listener = machine.board().listen(&[(payment.id, Milestone::Decision)]);
     apply(&mut machine, 2, steps::kind::OUT, steps::mark_cross_shard(&payment, 2).as_bytes());
-    assert_eq!(listener.try_recv(), [], "it is under way");
+    assert_eq!(listener.try_recv(), [], "the payment is still in flight");
     let decision = LegDecision::new(payment.id, CreateTransferStatus::Created, payment.amount);
     apply(&mut machine, 3, steps::kind::DECIDE, decision.as_bytes());
     let outcomes: Vec<(usize, u16)> =

@@ -21,29 +21,29 @@ pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
     }
     if split_command::kind::is_split_command(command.kind) {
         let has_valid_size = command.body.len() == size_of::<SplitCommand>();
-        let malformed = || ServeError::Rejected("a shard split that cannot be read".to_owned());
+        let malformed = || ServeError::Rejected("malformed shard split command".to_owned());
         return if has_valid_size { Ok(()) } else { Err(malformed()) };
     }
     let reject = |reason: String| Err(ServeError::Rejected(reason));
     if command.kind == steps::kind::GRANTS {
         let is_valid =
             command.body.len() <= BODY_MAX && serde_json::from_slice::<Update>(&command.body).is_ok();
-        return if is_valid { Ok(()) } else { reject("grants that cannot be read".to_owned()) };
+        return if is_valid { Ok(()) } else { reject("malformed grants update".to_owned()) };
     }
     if command.kind == steps::kind::DAY_SUM {
         let is_valid =
             command.body.len() <= BODY_MAX && serde_json::from_slice::<SumCommand>(&command.body).is_ok();
-        return if is_valid { Ok(()) } else { reject("a sum of a day that cannot be read".to_owned()) };
+        return if is_valid { Ok(()) } else { reject("malformed daily total command".to_owned()) };
     }
     if command.kind == steps::kind::BEHAVE {
-        return if command.body.len() == 2 { Ok(()) } else { reject("a version has two bytes".to_owned()) };
+        return if command.body.len() == 2 { Ok(()) } else { reject("a behaviour version must be two bytes".to_owned()) };
     }
     let Some(record_bytes) = kind::body_layout(command.kind) else {
         return reject(format!("command {} is not known to this release", command.kind));
     };
     if command.body.len() > BODY_BYTES_MAX {
         return reject(format!(
-            "{} bytes; the most in one command are {BODY_BYTES_MAX}",
+            "{} bytes exceed the maximum of {BODY_BYTES_MAX} per command",
             command.body.len()
         ));
     }
@@ -55,10 +55,10 @@ pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
         BodyLayout::Fixed { bytes, count_max: max } => {
             let records = command.body.len() / bytes.max(1);
             if command.body.len() != records * bytes {
-                return reject(format!("{} bytes are not a whole number of records", command.body.len()));
+                return reject(format!("{} bytes is not a multiple of the record size", command.body.len()));
             }
             if records > max {
-                return reject(format!("{records} events; the most in one command are {max}"));
+                return reject(format!("{records} events exceed the maximum of {max} per command"));
             }
             Ok(())
         }
@@ -67,7 +67,7 @@ pub(super) fn check(command: &PackedCommand) -> Result<(), ServeError> {
 
 /// Like [`check`], for cross-shard steps.
 fn check_step(command: &PackedCommand) -> Result<(), String> {
-    let malformed = || "a step between shards that cannot be read".to_owned();
+    let malformed = || "malformed cross-shard step".to_owned();
     let ((source, target), rest) = (steps::shard_pair(&command.body), command.body.get(steps::HEADER_BYTES..));
     let (steps, max) = match command.kind {
         steps::kind::OUT => {
@@ -93,5 +93,5 @@ fn check_step(command: &PackedCommand) -> Result<(), String> {
         steps::kind::END => (rest.and_then(steps::each::<LegEnd>).ok_or_else(malformed)?.len(), STEP_MAX),
         _ended => (steps::each::<TransferId>(&command.body).ok_or_else(malformed)?.len(), STEP_MAX),
     };
-    if steps > max { Err(format!("{steps} steps; the most in one command are {max}")) } else { Ok(()) }
+    if steps > max { Err(format!("{steps} steps exceed the maximum of {max} per command")) } else { Ok(()) }
 }

@@ -42,16 +42,16 @@ impl ShardReader<'_> {
             };
             let Some(state_snapshot) = state_snapshot.filter(is_recent_enough) else {
                 self.proposer.group().trigger_snapshot().await?;
-                return Err(unavailable("the snapshot is being made"));
+                return Err(unavailable("the snapshot is being created"));
             };
             self.proposer.retain_snapshot(state_snapshot.clone());
             state_snapshot
         } else {
-            self.proposer.retained_snapshot().ok_or_else(|| unavailable("no snapshot is lent"))?
+            self.proposer.retained_snapshot().ok_or_else(|| unavailable("no snapshot is retained for transfer"))?
         };
         let position = state_snapshot.meta.position.unwrap_or_default();
         if request.offset > 0 && (position.term, position.index) != (request.term, request.index) {
-            return Err(unavailable("another snapshot is lent by now"));
+            return Err(unavailable("the retained snapshot has been replaced"));
         }
         let read = move || {
             let size = state_snapshot.content.size()?;
@@ -80,8 +80,8 @@ impl ShardReader<'_> {
             .map_err(|error| ServeError::Unavailable(error.to_string()))?
             .map_err(|error| ServeError::Unavailable(error.to_string()))?;
         let size = segment.len() as u64;
-        let bytes = chunk_len(request.offset, size).map_err(|_| unavailable("a piece behind the end"))?;
-        let start = usize::try_from(request.offset).map_err(|_| unavailable("a piece behind the end"))?;
+        let bytes = chunk_len(request.offset, size).map_err(|_| unavailable("the chunk offset is past the end of the segment"))?;
+        let start = usize::try_from(request.offset).map_err(|_| unavailable("the chunk offset is past the end of the segment"))?;
         let mut response = BytesMut::with_capacity(SEGMENT_HEAD_BYTES + bytes);
         response.put_slice(hash.bytes());
         response.put_u64_le(size);

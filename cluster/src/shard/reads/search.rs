@@ -110,7 +110,7 @@ impl ShardReader<'_> {
             if let Some((Some((current_path, new_path)), to)) = &links
                 && let Err(error) = relocate_archive(current_path, new_path, Path::new(to))
             {
-                let error = format!("{to}: {error}: the folder must be there, and the node may write to it");
+                let error = format!("{to}: {error}: the directory must exist and be writable by the node");
                 return Ok(wire::MemberArchived { fault: error, ..wire::MemberArchived::default() });
             }
             let begin = searching::booked_in(past, Period::Booked { first: date, last: date })?;
@@ -137,7 +137,7 @@ impl ShardReader<'_> {
 /// stay readable except for a brief window.
 fn relocate_archive(current_path: &Path, new_path: &Path, base_dir: &Path) -> io::Result<()> {
     if !base_dir.is_dir() {
-        return Err(io::Error::new(io::ErrorKind::NotFound, "no such folder on this node"));
+        return Err(io::Error::new(io::ErrorKind::NotFound, "no such directory on this node"));
     }
     fs::create_dir_all(new_path)?;
     let new_path = new_path.canonicalize()?;
@@ -170,7 +170,7 @@ fn parse_cursor(text: &str) -> Result<u64, ServeError> {
     if text.is_empty() {
         return Ok(0);
     }
-    text.parse().map_err(|_| ServeError::Rejected("the cursor is refused: it is not a stamp".to_owned()))
+    text.parse().map_err(|_| ServeError::Rejected("invalid cursor: it is not a timestamp".to_owned()))
 }
 
 /// Returns the part of the bounds that remains after the cursor.
@@ -204,7 +204,8 @@ fn internal_account_parts(past: &impl Past, search: &AccountSearch) -> LedgerRes
             }
             Some(_) if !is_last => {
                 return Err(LedgerError::Stopped(
-                    format!("more than {INTERNAL_ACCOUNTS_MAX} of the bank's own accounts may be meant: ask for a ledger or a code")
+                    format!("the search could match more than {INTERNAL_ACCOUNTS_MAX} internal bank \
+                         accounts: specify a ledger or a code")
                         .into(),
                 ));
             }

@@ -176,7 +176,7 @@ mod tests {
         assert_eq!(Contents::decode(bytes.clone()), Some(contents.clone()));
         assert_eq!(contents_length_of(&bytes[..HEAD_BYTES]), Some(bytes.len() as u64));
         for cut in 0..bytes.len() {
-            assert_eq!(Contents::decode(bytes.slice(..cut)), None, "cut at {cut}");
+            assert_eq!(Contents::decode(bytes.slice(..cut)), None, "truncated at {cut}");
         }
         let extended = [&bytes[..], &[0]].concat();
         assert_eq!(Contents::decode(Bytes::from(extended)), None);

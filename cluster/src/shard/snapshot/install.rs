@@ -16,7 +16,7 @@ const CONTENTS_BYTES_MAX: u64 = 1 << 30;
 pub(crate) const SEGMENT_BYTES_MAX: u64 = 256 << 20;
 
 fn invalid_snapshot(detail: &str) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, format!("snapshot of a shard: {detail}"))
+    io::Error::new(io::ErrorKind::InvalidData, format!("invalid shard snapshot: {detail}"))
 }
 
 /// Returns whether an error means that the disk is full, rather than that data is corrupt.
@@ -40,12 +40,12 @@ fn from_journal_error(error: JournalError) -> io::Error {
 pub(crate) fn contents_length(head: &[u8]) -> io::Result<usize> {
     let length = contents_length_of(head).filter(|length| *length <= CONTENTS_BYTES_MAX);
     let length = length.and_then(|length| usize::try_from(length).ok());
-    length.ok_or_else(|| invalid_snapshot("not of this release"))
+    length.ok_or_else(|| invalid_snapshot("format not supported by this release"))
 }
 
 /// Decodes the contents list at the start of a snapshot.
 pub(crate) fn read_contents(bytes: Bytes) -> io::Result<Contents> {
-    Contents::decode(bytes).ok_or_else(|| invalid_snapshot("its contents cannot be read"))
+    Contents::decode(bytes).ok_or_else(|| invalid_snapshot("malformed contents list"))
 }
 
 /// Durably writes a snapshot's checkpoint into an empty shard directory, and adds the missing segments to the
@@ -74,7 +74,7 @@ pub(crate) fn unpack(
     for PagePart { id, hash } in &contents.pages {
         content.read(offset, &mut page)?;
         if SnapshotPart::of(&page).hash != *hash {
-            return Err(invalid_snapshot("a page is not what its hash says"));
+            return Err(invalid_snapshot("page does not match its hash"));
         }
         draft.put(*id, &page).map_err(from_checkpoint_error)?;
         offset += PAGE_BYTES as u64;
@@ -82,7 +82,7 @@ pub(crate) fn unpack(
     for SegmentPart { number, hash, size } in &contents.segments {
         if journal.segment_hash(*number) != Some(*hash) {
             if *size > SEGMENT_BYTES_MAX {
-                return Err(invalid_snapshot("a segment above the limit"));
+                return Err(invalid_snapshot("segment exceeds the size limit"));
             }
             let mut segment = vec![0; usize::try_from(*size).map_err(io::Error::other)?];
             content.read(offset, &mut segment)?;

@@ -65,7 +65,8 @@ pub(crate) struct SnapshotLeader {
 
 fn superseded() -> ServeError {
     ServeError::Rejected(
-        "this picture is not being taken here: another one was asked for, or the leader changed".to_owned(),
+        "this snapshot is no longer being taken on this node: another one was requested, or the \
+         leader changed".to_owned(),
     )
 }
 
@@ -144,7 +145,7 @@ impl SnapshotLeader {
         let acquired = tokio::time::timeout(STEPS_TIMEOUT, self.steps.clone().write_owned()).await;
         let guard = acquired.map_err(|_elapsed| {
             ServeError::Rejected(
-                "steps between shards do not come to their end: ask again in a moment".to_owned(),
+                "timed out waiting for in-flight cross-shard steps: retry shortly".to_owned(),
             )
         })?;
         // The read index also covers steps whose response was lost with an earlier leader.
@@ -184,7 +185,7 @@ impl SnapshotLeader {
             Stage::Complete(snapshot, _cut) => snapshot.clone(),
             Stage::Requested | Stage::Started => return Err(superseded()),
         };
-        let selector = request.what.ok_or_else(|| ServeError::Rejected("what: nothing is asked for".to_owned()))?;
+        let selector = request.what.ok_or_else(|| ServeError::Rejected("what: no part of the snapshot was specified".to_owned()))?;
         Ok(move || snapshot.read_chunk(&selector))
     }
 }

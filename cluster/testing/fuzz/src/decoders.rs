@@ -136,7 +136,7 @@ fn disk(path: &Path, bytes: &[u8]) -> Arc<MemoryDisk> {
     let disk = Arc::new(MemoryDisk::new());
     let directory = path.parent().map_or(Ok(()), |directory| disk.create_dir(directory));
     let written = directory.and_then(|()| disk.create(path)).and_then(|file| file.write_at(bytes, 0));
-    assert!(written.is_ok(), "memory has room");
+    assert!(written.is_ok(), "writing to an in-memory disk cannot fail");
     disk
 }
 

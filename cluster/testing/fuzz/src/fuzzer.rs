@@ -37,7 +37,7 @@ pub struct FuzzResult {
 /// Runs a decoder on its seed inputs and then on mutations of them.
 pub fn fuzz(decoder: &Decoder, seed: u64, until: StopCondition) -> FuzzResult {
     let (corpus, mut rng, started) = ((decoder.seeds)(), Rng::with_seed(seed), Instant::now());
-    assert!(!corpus.is_empty(), "a search begins from something");
+    assert!(!corpus.is_empty(), "a decoder needs at least one seed input");
     let mut result = FuzzResult { tries: 0, bytes: 0, crash: None };
     loop {
         let is_finished = match until {
@@ -60,7 +60,7 @@ pub fn fuzz(decoder: &Decoder, seed: u64, until: StopCondition) -> FuzzResult {
 
 fn panic_message(panic: &(dyn Any + Send)) -> String {
     let text = panic.downcast_ref::<String>().map(String::as_str);
-    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("a panic without words").to_owned()
+    text.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("panic without a message").to_owned()
 }
 
 /// Returns a random seed input with a few mutations applied.

@@ -54,10 +54,10 @@ fn run(options: &FuzzOptions) -> Result<bool, String> {
         if let Some((input, message)) = result.crash {
             crash_count += 1;
             let saved_path = keep(&options.keep, &format!("{}-{seed}", decoder.name), &input)?;
-            println!("  brought down: {message}\n  by {}", saved_path.display());
+            println!("  panicked: {message}\n  input: {}", saved_path.display());
         }
     }
-    println!("seed {seed}: {} MB read, {crash_count} decoders brought down", bytes >> 20);
+    println!("seed {seed}: {} MB read, {crash_count} decoders panicked", bytes >> 20);
     Ok(crash_count == 0)
 }
 
@@ -68,7 +68,7 @@ fn select_decoders(names: &[String]) -> Result<Vec<&'static Decoder>, String> {
     let available = || DECODERS.iter().map(|decoder| decoder.name).collect::<Vec<_>>().join(", ");
     let find = |name: &String| {
         let decoder = DECODERS.iter().find(|decoder| decoder.name == name);
-        decoder.ok_or_else(|| format!("there is no decoder {name}; there are {}", available()))
+        decoder.ok_or_else(|| format!("unknown decoder {name}; available decoders: {}", available()))
     };
     names.iter().map(find).collect()
 }

@@ -21,7 +21,7 @@ pub(crate) const DIR: &str = "books";
 pub(crate) const LOG_FILE: &str = "00000000000000000001.wal";
 pub(crate) const MANIFEST_FILE: &str = "MANIFEST-00000000000000000001";
 
-const VALID_SEED: &str = "Fen reads what it wrote";
+const VALID_SEED: &str = "Fen can read its own output";
 
 fn texts(texts: &[&str]) -> Vec<Vec<u8>> {
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()
@@ -181,7 +181,7 @@ pub(crate) fn segment() -> Vec<Vec<u8>> {
     for batch in 0..9 {
         apply(&Command::CreateTransfers(&transfers(1 + batch * 10_000, EVENTS_MAX)));
     }
-    let chunk = book.tail().full_chunks().next().expect("nine full batches are more than a chunk");
+    let chunk = book.tail().full_chunks().next().expect("nine full batches fill more than one chunk");
     let ids = chunk.touches.iter().map(|touch| book.accounts().get(touch.slot).id);
     vec![segment::encode(chunk, &ids.collect::<Vec<_>>())]
 }

@@ -86,7 +86,7 @@ pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -
     let seed_from_clock = || SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_secs() * 1_000);
     let start_seed = from.unwrap_or_else(seed_from_clock);
     let first = (start_seed..=u64::MAX).find(|seed| kind.includes(*seed)).unwrap_or(start_seed);
-    println!("the seeds that failed once, then from {first} on");
+    println!("running the regression seeds, then seeds from {first}");
     let started = Instant::now();
     let count = if let SeedBudget::Seeds(seeds) = budget { seeds } else { u64::MAX };
     let is_in_time = |seed: &u64| match budget {
@@ -103,7 +103,7 @@ pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -
     run_each(all, jobs, arguments, |seed, outcome| {
         let failure = match outcome {
             Ok(outcome) if seed == first && first_hash.is_some_and(|hash| hash != outcome.hash) => {
-                Some("it ran otherwise the second time".to_owned())
+                Some("non-deterministic: the second run had a different hash".to_owned())
             }
             Ok(_unchanged) if seed == first && first_hash.is_some() => None,
             Ok(outcome) => {
@@ -121,8 +121,8 @@ pub fn run(budget: SeedBudget, from: Option<u64>, jobs: usize, kind: SeedKind) -
     print_summary(&totals, started.elapsed());
     for (seed, _) in &totals.failed {
         match save_trace(*seed, arguments) {
-            Ok(path) => println!("the story of seed {seed} is in {}", path.display()),
-            Err(error) => println!("the story of seed {seed} cannot be kept: {error}"),
+            Ok(path) => println!("the trace of seed {seed} is in {}", path.display()),
+            Err(error) => println!("cannot save the trace of seed {seed}: {error}"),
         }
     }
     ExitCode::from(u8::from(!totals.failed.is_empty()))
@@ -182,10 +182,10 @@ fn run_each(
                 Ok(None) if started.elapsed() < SEED_TIMEOUT => still_running.push((seed, child, started)),
                 Ok(None) => {
                     drop(child.kill());
-                    should_continue &= on_result(seed, Err("it does not end".to_owned()));
+                    should_continue &= on_result(seed, Err("timed out".to_owned()));
                 }
                 Ok(Some(_)) | Err(_) => {
-                    let outcome = outcome(child).ok_or_else(|| "it ended without a word".to_owned());
+                    let outcome = outcome(child).ok_or_else(|| "exited without reporting a result".to_owned());
                     should_continue &= on_result(seed, outcome);
                 }
             }

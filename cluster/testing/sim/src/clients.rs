@@ -124,7 +124,7 @@ impl ClientContext {
                 if caller.is_some() {
                     continue;
                 }
-                self.trace.fail(&format!("account {id:?} was opened and is not found"));
+                self.trace.fail(&format!("account {id:?} was created but is not found"));
                 continue;
             };
             let posted = (records::wide(account.debits_posted), records::wide(account.credits_posted));
@@ -305,7 +305,7 @@ impl SimClient {
             .await;
         let Some(results) = records::unpack_results(&reply.results).filter(|all| all.len() == batch.len())
         else {
-            return self.context.trace.fail("results of the wrong size");
+            return self.context.trace.fail("the reply has the wrong number of results");
         };
         let responded_ms = self.context.trace.elapsed_ms();
         let mut history = lock(&self.context.history);
@@ -380,7 +380,7 @@ impl SimClient {
         match self.try_call_with_retry(call).await {
             Ok(response) => response,
             Err(reason) => {
-                self.context.trace.fail(&format!("client {} was refused: {reason}", self.number));
+                self.context.trace.fail(&format!("request of client {} was rejected: {reason}", self.number));
                 // The run has failed, so this client has nothing more to contribute.
                 std::future::pending().await
             }
@@ -404,7 +404,7 @@ impl SimClient {
                 }
                 Err(CallError::Retryable(cause)) => {
                     if attempts.is_multiple_of(50) {
-                        let line = format!("client {} has asked {attempts} times: {cause}", self.number);
+                        let line = format!("client {} has made {attempts} attempts: {cause}", self.number);
                         self.context.trace.log(&line);
                     }
                     tokio::time::sleep(self.rng.delay(5, 100)).await;
@@ -422,7 +422,7 @@ impl SimClient {
         tokio::time::sleep(self.rng.delay(0, 3)).await;
         let endpoint = lock(&self.context.endpoints)[node].clone();
         let Some(endpoint) = endpoint.filter(|endpoint| !endpoint.disk_session.has_ended()) else {
-            return Err(CallError::Retryable("nobody is there".to_owned()));
+            return Err(CallError::Retryable("the node is not running".to_owned()));
         };
         let timeout = self.rng.delay(300, 4_000);
         let (disk_session, gateway) = (endpoint.disk_session.clone(), endpoint.gateway.clone());
@@ -435,13 +435,13 @@ impl SimClient {
         };
         let response = tokio::select! {
             biased;
-            () = disk_session.ended() => return Err(CallError::Retryable("the node is gone".to_owned())),
+            () = disk_session.ended() => return Err(CallError::Retryable("the node stopped".to_owned())),
             response = tokio::time::timeout(timeout, request) => response,
         };
         // Drop one response in fifty.
         if self.rng.chance(20_000) {
             self.context.trace.cover("an answer was lost on its way to the client");
-            return Err(CallError::Retryable("its answer was lost".to_owned()));
+            return Err(CallError::Retryable("the response was lost".to_owned()));
         }
         match response {
             Ok(Ok(response)) => Ok(response),
@@ -452,7 +452,7 @@ impl SimClient {
                 Err(CallError::Rejected(status.message().to_owned()))
             }
             Ok(Err(status)) => Err(CallError::Retryable(status.to_string())),
-            Err(_elapsed) => Err(CallError::Retryable("no answer in time".to_owned())),
+            Err(_elapsed) => Err(CallError::Retryable("the request timed out".to_owned())),
         }
     }
 
@@ -480,7 +480,7 @@ impl SimClient {
         let success_statuses = [CreateAccountStatus::Created.number(), CreateAccountStatus::Exists.number()];
         for result in records::unpack_results(&reply.results).unwrap_or_default() {
             if !success_statuses.contains(&result.status) {
-                self.context.trace.fail(&format!("an account was not opened: status {}", result.status));
+                self.context.trace.fail(&format!("account creation failed with status {}", result.status));
             }
         }
     }

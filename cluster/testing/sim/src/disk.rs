@@ -46,7 +46,7 @@ pub enum BadWrite {
 }
 
 fn stopped_error() -> io::Error {
-    io::Error::other("this life is over")
+    io::Error::other("the simulated node has stopped")
 }
 
 impl DiskSession {

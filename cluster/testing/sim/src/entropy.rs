@@ -8,7 +8,7 @@
 //! **Invariants.** One seed per process. Entropy that was already consumed cannot be replaced, so each seed
 //! runs in its own process, which uses no randomness before [`set_seed`].
 
-#![allow(unsafe_code, reason = "the symbol that the standard library asks has a C signature")]
+#![allow(unsafe_code, reason = "the symbol that the standard library calls has a C signature")]
 
 use std::ffi::{c_uint, c_void};
 use std::sync::atomic::{AtomicU64, Ordering};

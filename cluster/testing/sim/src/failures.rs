@@ -53,18 +53,18 @@ impl TestCluster {
         for attempt in 0.. {
             let response = match self.simulated.endpoint(attempt % self.simulated.hosts.len()) {
                 Some(endpoint) => call(endpoint.gateway).await,
-                None => Err(Status::unavailable("it does not run")),
+                None => Err(Status::unavailable("the node is not running")),
             };
             match response {
                 Ok(response) => return Ok(response.into_inner()),
                 Err(status) if status.code() == RpcCode::InvalidArgument => {
                     return Err(status.message().to_owned());
                 }
-                Err(status) if started.elapsed() > TIMEOUT => return Err(format!("nobody answers: {status}")),
+                Err(status) if started.elapsed() > TIMEOUT => return Err(format!("no node responded: {status}")),
                 Err(_retryable) => tokio::time::sleep(RETRY_DELAY).await,
             }
         }
-        Err("nobody was asked".to_owned())
+        Err("no request was sent".to_owned())
     }
 
     async fn submit_records(&self, kind: wire::RecordKind, submit_records: bytes::Bytes) -> Result<Vec<u16>, String> {
@@ -73,7 +73,7 @@ impl TestCluster {
             let message = message.clone();
             async move { Ledger::submit(&gateway, Request::new(message)).await }
         });
-        let results = records::unpack_results(&reply.await?.results).ok_or("results have another size")?;
+        let results = records::unpack_results(&reply.await?.results).ok_or("the packed results have an invalid size")?;
         Ok(results.into_iter().map(|result| result.status).collect())
     }
 
@@ -127,7 +127,7 @@ impl TestCluster {
                 return Ok(());
             }
             if started.elapsed() > TIMEOUT {
-                return Err(format!("{} members, {skipped:?} listed, {faults:?}", verified.members.len()));
+                return Err(format!("{} replicas, skipped {skipped:?}, errors {faults:?}", verified.members.len()));
             }
             tokio::time::sleep(RETRY_DELAY).await;
         }
@@ -160,11 +160,11 @@ async fn check_failing_payment(cluster: &TestCluster) -> Result<(), String> {
     let (failed, others) = tokio::join!(cluster.pay(FAILING_PAYMENT_ID), others);
     others?;
     if started.elapsed() > TIMEOUT {
-        return Err("others waited for more than a minute".to_owned());
+        return Err("other payments waited for more than a minute".to_owned());
     }
     match failed {
         Err(reason) if reason.contains("a planted failure") => {}
-        other => return Err(format!("the sender heard {other:?}")),
+        other => return Err(format!("unexpected result for the failing payment: {other:?}")),
     }
     cluster.wait_until_consistent(3, &["create_transfers"]).await
 }
@@ -194,14 +194,14 @@ async fn check_failing_loan(cluster: &TestCluster) -> Result<(), String> {
             break;
         }
         if started.elapsed() > TIMEOUT {
-            return Err("the day does not end".to_owned());
+            return Err("end-of-day processing did not finish".to_owned());
         }
     }
     let verified =
         cluster.call_with_retry(|gateway| async move { gateway.verify(Request::new(wire::VerifyRequest {})).await });
     let skipped = verified.await?.passed_over;
     let is_listed = skipped.iter().any(|skipped| skipped.set_aside == format!("loan {FAILING_LOAN_ID}"));
-    if is_listed { Ok(()) } else { Err(format!("listed are {skipped:?}")) }
+    if is_listed { Ok(()) } else { Err(format!("the failing loan is not among the skipped commands: {skipped:?}")) }
 }
 
 /// Checks that cross-shard payments that fail on the receiving shard are aborted, the payer is refunded, and
@@ -236,7 +236,7 @@ async fn check_failing_cross_shard_payments(seed: u64) -> Result<(), String> {
     });
     let payer = payer.await?.found.pop().and_then(|found| found.account);
     if payer.as_ref().is_none_or(|payer| records::wide(payer.debits_pending) != 0) {
-        return Err(format!("something stays reserved: {payer:?}"));
+        return Err(format!("the payer still has pending debits: {payer:?}"));
     }
     cluster.wait_until_consistent(6, &["payment_between_shards"]).await?;
     oracle::check_clearing(&cluster.simulated).await;
@@ -250,7 +250,7 @@ async fn run_scenario(seed: u64) -> Result<(), String> {
     let mut cluster = TestCluster { simulated };
     let accounts = [1, 2].map(account);
     cluster.submit_records(wire::RecordKind::Accounts, records::pack_accounts(&accounts)).await?;
-    check_failing_payment(&cluster).await.map_err(|reason| format!("a payment fails: {reason}"))?;
+    check_failing_payment(&cluster).await.map_err(|reason| format!("failing payment: {reason}"))?;
 
     for index in 0..3 {
         cluster.simulated.stop(index, true).await;
@@ -269,12 +269,12 @@ async fn run_scenario(seed: u64) -> Result<(), String> {
         async move { gateway.replace_node(Request::new(replace)).await }
     })
     .await?;
-    cluster.wait_until_consistent(3, &["create_transfers"]).await.map_err(|reason| format!("with a new member: {reason}"))?;
+    cluster.wait_until_consistent(3, &["create_transfers"]).await.map_err(|reason| format!("with a new replica: {reason}"))?;
     for id in PAYMENTS + 1..=2 * PAYMENTS {
         cluster.pay(id).await?;
     }
-    check_failing_loan(&cluster).await.map_err(|reason| format!("a day ends: {reason}"))?;
-    check_failing_cross_shard_payments(seed).await.map_err(|reason| format!("payments between shards: {reason}"))
+    check_failing_loan(&cluster).await.map_err(|reason| format!("end of day: {reason}"))?;
+    check_failing_cross_shard_payments(seed).await.map_err(|reason| format!("cross-shard payments: {reason}"))
 }
 
 /// Runs the scenario and reports whether it passed.
@@ -283,7 +283,7 @@ pub fn run(seed: u64) -> ExitCode {
     let result = runtime.map_err(|error| error.to_string()).and_then(|runtime| runtime.block_on(run_scenario(seed)));
     match result {
         Ok(()) => {
-            println!("seed {seed}: a failure stopped nobody else");
+            println!("seed {seed}: the injected failures blocked no other client");
             ExitCode::SUCCESS
         }
         Err(reason) => {

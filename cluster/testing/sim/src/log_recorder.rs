@@ -34,7 +34,7 @@ impl ApplyObserver for LogRecorder {
             Entry::Occupied(recorded) => {
                 let (term, recorded) = recorded.get();
                 if (*term, recorded.timestamp, &recorded.body) != (position.term, entry_batch.timestamp, &entry_batch.body) {
-                    self.trace.fail(&format!("shard {shard}: two members apply different entries {position:?}"));
+                    self.trace.fail(&format!("shard {shard}: two replicas applied different entries at {position:?}"));
                 }
             }
         }
@@ -43,7 +43,7 @@ impl ApplyObserver for LogRecorder {
     fn on_copy(&self, shard: u32, parent: u32, applied: u64) {
         let mut copies = self.copies.lock().unwrap_or_else(PoisonError::into_inner);
         if *copies.entry(shard).or_insert((parent, applied)) != (parent, applied) {
-            self.trace.fail(&format!("shard {shard}: its members begin with different copies"));
+            self.trace.fail(&format!("shard {shard}: replicas started from different copies of the parent"));
         }
     }
 }

@@ -22,7 +22,7 @@ use std::time::Duration;
 #[command(
     after_help = "Examples:\n  fen-sim 7\n  fen-sim --seeds 500\n  fen-sim --minutes 60\n  fen-sim --seeds 500 --from 10000 --jobs 2"
 )]
-#[allow(clippy::struct_excessive_bools, reason = "each is a switch of the command line")]
+#[allow(clippy::struct_excessive_bools, reason = "each is a command-line flag")]
 struct SimOptions {
     /// One seed, told as it happens.
     seed: Option<u64>,
@@ -116,13 +116,13 @@ fn run_single_seed(seed: u64, options: &SimOptions) -> ExitCode {
             return ExitCode::from(1);
         }
     };
-    outcome.failure = outcome.failure.or(panic.map(|message| format!("a panic: {message}")));
+    outcome.failure = outcome.failure.or(panic.map(|message| format!("panicked: {message}")));
     if options.quiet {
         println!("{}", serde_json::to_string(&outcome).unwrap_or_default());
     } else {
         println!("hash {:016x}, {} transfers acknowledged", outcome.hash, outcome.acknowledged);
         match &outcome.failure {
-            None => println!("seed {seed} is right"),
+            None => println!("seed {seed} passed"),
             Some(failure) => println!("seed {seed} FAILED: {failure}"),
         }
     }

@@ -10,18 +10,18 @@ use tracing::{Event, Metadata, Subscriber};
 
 /// Pairs of a node's log message and the name of its coverage mark in the summary.
 const LOG_MARKS: &[(&str, &str)] = &[
-    ("a shard has moved away from this node", "a shard left a node"),
+    ("shard moved away from this node", "a shard left a node"),
     ("membership", "a step from members that are to members that are wanted"),
     ("no room on the disk: another member is asked to lead", "a leader without room handed over"),
     (
-        "another member is asked to lead, for this node's clock is off",
+        "clock skew on this node: transferring leadership to another replica",
         "a leader whose clock was off handed over",
     ),
-    ("the log ends in a write that was cut short, and goes on before it", "a torn tail of the log was cut"),
-    ("the log lets go of entries", "entries were purged"),
-    ("the log waits for room", "the log waited for room"),
-    ("an idle group wakes", "an idle group woke"),
-    ("the books are repaired", "damaged books were mended from another member's"),
+    ("the write-ahead log ends in a torn write; resuming from the last complete write", "a torn tail of the log was cut"),
+    ("purging log entries", "entries were purged"),
+    ("the write-ahead log is waiting for disk space", "the log waited for room"),
+    ("idle group became active", "an idle group woke"),
+    ("shard ledger repaired", "damaged books were mended from another member's"),
     ("a segment is repaired", "a damaged segment was mended from another member's"),
 ];
 
@@ -142,7 +142,7 @@ pub fn install_subscriber(is_verbose: bool) {
     if is_verbose {
         tracing_subscriber::fmt().without_time().with_writer(std::io::stderr).init();
     } else {
-        tracing::subscriber::set_global_default(MarkSubscriber).expect("nobody else listens");
+        tracing::subscriber::set_global_default(MarkSubscriber).expect("no other tracing subscriber is installed");
     }
 }
 

@@ -124,7 +124,7 @@ pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Mod
             let Ok(Ok((actual, audit, clock))) = tokio::time::timeout(INSPECT_TIMEOUT, inspection).await else {
                 sim_cluster
                     .trace
-                    .fail(&format!("node {} does not let anybody look into shard {shard}", host.id));
+                    .fail(&format!("node {}: cannot inspect shard {shard}", host.id));
                 continue;
             };
             for fault in &audit.faults {
@@ -136,7 +136,7 @@ pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Mod
                 {
                     sim_cluster
                         .trace
-                        .fail(&format!("shard {shard} on node {}: debits are not credits", host.id));
+                        .fail(&format!("shard {shard} on node {}: debits do not equal credits", host.id));
                 }
             }
             // Replicas may be at different points in time. Each is compared with the model at its own clock.
@@ -147,7 +147,8 @@ pub async fn check_replicas(sim_cluster: &SimCluster, models: &BTreeMap<u32, Mod
                 let Some(book) = book else { continue };
                 if model.as_ref().map(balances) != Some(balances(book)) {
                     sim_cluster.trace.fail(&format!(
-                        "account {id:?} of shard {shard} on node {}: the books say {:?}, the model {:?}",
+                        "account {id:?} of shard {shard} on node {}: the ledger has {:?}, the model \
+                         has {:?}",
                         host.id,
                         balances(book),
                         model.as_ref().map(balances)
@@ -182,7 +183,7 @@ pub async fn check_presence(sim_cluster: &SimCluster, history: &History, trail: 
             use fen_api::wire::ledger_server::Ledger;
             match endpoint.gateway.lookup_transfers(tonic::Request::new(query.clone())).await {
                 Ok(found) => break found.into_inner().found,
-                Err(status) => sim_cluster.trace.log(&format!("looking for transfers goes on: {status}")),
+                Err(status) => sim_cluster.trace.log(&format!("retrying the transfer lookup: {status}")),
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         };
@@ -193,22 +194,22 @@ pub async fn check_presence(sim_cluster: &SimCluster, history: &History, trail: 
             let found = found.transfer.map(|message| records::transfer(&message));
             match (found, posted) {
                 (None, None) => {}
-                (None, Some(_)) => fail("was acknowledged and is lost"),
+                (None, Some(_)) => fail("was acknowledged but is lost"),
                 (Some(found), None) => {
-                    fail(&format!("was refused ({:?}) and is found: {found:?}", request.response));
+                    fail(&format!("was rejected ({:?}) but exists: {found:?}", request.response));
                 }
-                (Some(Err(error)), _) => fail(&format!("is found and cannot be read: {error}")),
+                (Some(Err(error)), _) => fail(&format!("exists but cannot be decoded: {error}")),
                 (Some(Ok(found)), Some(timestamp)) => {
                     if found.timestamp != *timestamp {
-                        fail(&format!("was answered {:?} and is found: {found:?}", request.response));
+                        fail(&format!("has the response {:?} but is stored with a different timestamp: {found:?}", request.response));
                     }
                     let account_ids = |transfer: &fen_book::Transfer| (transfer.debit_account_id, transfer.credit_account_id);
                     let voids = requested.flags.contains(fen_book::TransferFlags::VOID_PENDING_TRANSFER);
                     if account_ids(&found) != account_ids(requested) || (!voids && found.amount != requested.amount) {
-                        fail("is found, and is another one than was asked for");
+                        fail("exists but differs from the request");
                     }
                     if found.flags.intersects(POST_OR_VOID) != requested.flags.intersects(POST_OR_VOID) {
-                        fail("is found as something else than it is");
+                        fail("exists but its post or void flags differ from the request");
                     }
                 }
             }
@@ -244,11 +245,12 @@ pub async fn check_clearing(sim_cluster: &SimCluster) {
     for (account, [debits_pending, debits_posted, credits_pending, credits_posted]) in sums {
         if debits_posted != credits_posted {
             sim_cluster.trace.fail(&format!(
-                "clearing account {account:?} is not even: {debits_posted} went out, {credits_posted} came in"
+                "clearing account {account:?} does not balance: {debits_posted} debited, \
+                 {credits_posted} credited"
             ));
         }
         if (debits_pending, credits_pending) != (0, 0) {
-            sim_cluster.trace.fail(&format!("clearing account {account:?} still holds what is reserved"));
+            sim_cluster.trace.fail(&format!("clearing account {account:?} still has pending amounts"));
         }
     }
 }

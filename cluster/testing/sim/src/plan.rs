@@ -14,7 +14,7 @@ use crate::wire::NetworkConditions;
 use fen_net::Release;
 
 /// One fault to inject.
-#[allow(missing_docs, reason = "each line above a kind of trouble says what its numbers are")]
+#[allow(missing_docs, reason = "each variant's doc comment explains its fields")]
 #[derive(Clone, Copy, Debug)]
 pub enum PlannedFault {
     /// The process is killed and restarted.
@@ -64,7 +64,7 @@ pub enum PlannedFault {
 }
 
 /// A change of cluster or shard membership.
-#[allow(missing_docs, reason = "each line above a change says what its numbers are")]
+#[allow(missing_docs, reason = "each variant's doc comment explains its fields")]
 #[derive(Clone, Copy, Debug)]
 pub enum MembershipChange {
     /// A node is lost with its disk, and an empty node with a new id replaces it.

@@ -42,7 +42,7 @@ impl Rng {
     /// Returns a random index into a collection of the given length.
     pub fn index(&mut self, length: usize) -> usize {
         let value = self.below(length as u64);
-        usize::try_from(value).expect("an index was drawn below a length")
+        usize::try_from(value).expect("a number below a usize length fits in usize")
     }
 
     /// Returns `true` with the given probability, in parts per million.

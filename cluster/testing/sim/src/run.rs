@@ -58,12 +58,12 @@ const SHARD_START_TIMEOUT: Duration = Duration::from_secs(15);
 /// Runs a seed on this thread, with its own virtual clock.
 pub fn run(seed: u64, verbose: bool) -> RunOutcome {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-    let runtime = runtime.expect("a runtime needs nothing");
+    let runtime = runtime.expect("building the runtime cannot fail");
     runtime.block_on(async {
         let plan = RunPlan::generate(seed);
         let trace = Trace::start(verbose);
         trace.log(&format!(
-            "seed {seed}: {} nodes, {} shards, {} clients, {} lenders, {} payrolls, {} traders, {} troubles",
+            "seed {seed}: {} nodes, {} shards, {} clients, {} lenders, {} payrolls, {} traders, {} faults",
             plan.nodes,
             plan.shards,
             plan.clients,
@@ -215,7 +215,7 @@ impl SimRun {
             } else if let Some((node, _)) = &self.sim_cluster.hosts[index].running
                 && let Ok(reason) = tokio::time::timeout(Duration::ZERO, node.failed()).await
             {
-                self.trace.log(&format!("node {} stops by itself: {reason}", index + 1));
+                self.trace.log(&format!("node {} stopped itself: {reason}", index + 1));
                 self.trace.cover("a node stopped by itself after a fault of its disk");
                 let downtime = self.rng.delay(0, 1_000);
                 self.stop(index, false, downtime).await;
@@ -298,7 +298,7 @@ impl SimRun {
 
     /// Phase two: heals all faults, after which all outstanding work must complete.
     async fn heal_and_settle(&mut self) {
-        self.trace.log("everything is put right");
+        self.trace.log("all faults are healed");
         self.sim_cluster.network.unblock_all();
         self.sim_cluster.network.set_conditions(NetworkConditions::HEALTHY);
         self.fault_ends.clear();
@@ -328,16 +328,16 @@ impl SimRun {
         if self.trace.has_failed() {
             return;
         }
-        self.trace.log("all clients have their answers");
+        self.trace.log("all clients have received their responses");
         while !self.is_upgraded().await || !self.is_reconciled().await {
             if Instant::now() > deadline {
-                return self.trace.fail("the directory's plan does not come to its end");
+                return self.trace.fail("the cluster directory's plan did not complete");
             }
             self.supervise().await;
         }
         while !self.replicas_agree() {
             if Instant::now() > deadline {
-                return self.trace.fail("the replicas do not come to one place of the log");
+                return self.trace.fail("the replicas did not converge on one log position");
             }
             self.supervise().await;
         }
@@ -345,7 +345,7 @@ impl SimRun {
         while let Some(description) = self.find_in_flight().await {
             if Instant::now() > deadline {
                 self.trace.log(&description);
-                return self.trace.fail("transfers between shards do not come to their end");
+                return self.trace.fail("cross-shard transfers did not complete");
             }
             self.supervise().await;
         }
@@ -360,7 +360,7 @@ impl SimRun {
             }
             if Instant::now() > deadline {
                 let waiting = self.clients.iter().filter(|client| !client.is_finished()).count();
-                return self.trace.fail(&format!("{waiting} clients still wait for an answer"));
+                return self.trace.fail(&format!("{waiting} clients are still waiting for a response"));
             }
             self.supervise().await;
         }
@@ -454,7 +454,7 @@ impl SimRun {
         let deadline = Instant::now() + RECOVERY_TIMEOUT;
         while !self.replicas_agree() && !self.trace.has_failed() {
             if Instant::now() > deadline {
-                return self.trace.fail("after everybody was gone, the replicas do not come to one place");
+                return self.trace.fail("the replicas did not converge after all nodes restarted");
             }
             self.supervise().await;
         }

@@ -35,11 +35,11 @@ const SHARD: GroupId = GroupId(1);
 const SKIPPED: &[(&str, &str)] = &[
     (
         "accounts-in-checking-order.fen",
-        "for the protocol's accounts have no reserved field that could be set",
+        "because accounts in the protocol have no reserved field to set",
     ),
     (
         "product-without-its-account.fen",
-        "for a cluster does not keep such a product: its loans are told `product_not_found`",
+        "because a cluster does not store such a product: its loans get `product_not_found`",
     ),
 ];
 
@@ -59,7 +59,7 @@ type ScriptResult<T> = Result<Response<T>, Status>;
 impl Cluster {
     fn bootstrap(start: Timestamp, seed: u64) -> Self {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-        let runtime = runtime.expect("a runtime needs nothing");
+        let runtime = runtime.expect("building the runtime cannot fail");
         let simulated = runtime.block_on(async {
             let limits = Limits { cache_mb: 1, replay_mb: 1, segment_mb: 4, kept_entries: 1 };
             let mut sim_cluster = SimCluster::build(seed, 3, 1, limits, Trace::start(false));
@@ -85,7 +85,7 @@ impl Cluster {
                     match call(endpoint.gateway).await {
                         Ok(response) => return response.into_inner(),
                         Err(status) => {
-                            assert!(status.code() != Code::InvalidArgument, "a script is refused: {status}");
+                            assert!(status.code() != Code::InvalidArgument, "a script request was rejected: {status}");
                         }
                     }
                 }
@@ -125,11 +125,11 @@ impl Cluster {
             let message = message.clone();
             async move { Ledger::submit(&gateway, Request::new(message)).await }
         });
-        records::unpack_results(&reply.results).expect("results have their size")
+        records::unpack_results(&reply.results).expect("packed results have a valid length")
     }
 
     fn submit_loans(&mut self, body: &[u8]) -> Reply {
-        let command = LoanCommand::decode(body).expect("a script's loan command is one");
+        let command = LoanCommand::decode(body).expect("a script's loan command decodes");
         let message = wire::LoanBatch { command: body.to_vec() };
         let reply = self.call_with_retry(|gateway| {
             let message = message.clone();
@@ -196,14 +196,14 @@ impl Cluster {
             | Command::Loans(_)
             | Command::Agreements(_)
             | Command::Batch(_) => {
-                unreachable!("{command:?} is not a rare command")
+                unreachable!("{command:?} has no dedicated response message")
             }
         }
     }
 }
 
 const KILLED: &str = "a leader was killed between two lines";
-const VALID_RESPONSE: &str = "a cluster answers in words of this release";
+const VALID_RESPONSE: &str = "the cluster's response is valid for this release";
 
 impl Subject for Cluster {
     fn between_lines(&mut self) {
@@ -245,7 +245,7 @@ impl Subject for Cluster {
                 };
                 Reply::Transfers(results.into_iter().map(outcome).collect())
             }
-            Command::Agreements(_) => unreachable!("scripts tell of transfers and loans"),
+            Command::Agreements(_) => unreachable!("scripts only contain transfers and loans"),
             Command::Loans(body) => self.submit_loans(body),
             Command::CreateTransfersWithBalances(_)
             | Command::OpenAccounts(_)
@@ -366,7 +366,7 @@ pub fn run(seed: u64) -> ExitCode {
     let (mut failed, mut kills) = (0_u8, 0);
     for path in &scripts {
         if let Some((_, reason)) = SKIPPED.iter().find(|(skipped, _)| *skipped == name(path)) {
-            println!("{}: not here, {reason}", name(path));
+            println!("{}: skipped {reason}", name(path));
             continue;
         }
         let mut trace = None;
@@ -381,7 +381,7 @@ pub fn run(seed: u64) -> ExitCode {
         }
         kills += trace.and_then(|trace| trace.summary().3.get(KILLED).copied()).unwrap_or(0);
     }
-    println!("{} scripts on three nodes, seed {seed}: {kills} leaders killed, {failed} wrong", scripts.len());
+    println!("{} scripts on three nodes, seed {seed}: {kills} leaders killed, {failed} failed", scripts.len());
     // A run that killed no leader proves little, so it fails too.
     ExitCode::from(u8::from(failed > 0 || kills == 0))
 }

@@ -185,7 +185,7 @@ pub struct ClientEndpoint {
 
 /// Returns a node's peer address.
 pub fn address(id: u64) -> SocketAddr {
-    let port = 7_000 + u16::try_from(id).expect("a town has a few nodes");
+    let port = 7_000 + u16::try_from(id).expect("a simulated cluster has few nodes");
     SocketAddr::from(([127, 0, 0, 1], port))
 }
 
@@ -264,8 +264,8 @@ impl SimCluster {
             let Some((node, _)) = &self.hosts[0].running else { return };
             let deadline = Instant::now() + Duration::from_secs(10);
             match node.context().bootstrap(request.clone(), deadline).await {
-                Ok(()) => return self.trace.log("the cluster is founded"),
-                Err(fault) => self.trace.log(&format!("founding goes on: {fault}")),
+                Ok(()) => return self.trace.log("the cluster is bootstrapped"),
+                Err(fault) => self.trace.log(&format!("retrying bootstrap: {fault}")),
             }
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
@@ -319,7 +319,7 @@ impl SimCluster {
         };
         match Node::start_in(environment, config).await {
             Ok(node) => {
-                trace.log(&format!("node {id} runs"));
+                trace.log(&format!("node {id} started"));
                 host.running = Some((node, disk_session));
                 // Waiting for its peers may have taken seconds and timed out.
                 self.last_start = Instant::now();
@@ -328,10 +328,10 @@ impl SimCluster {
                 disk_session.end();
                 if host.disk_corrupted {
                     trace.cover("a node refused to go on from a disk that lied");
-                    trace.log(&format!("node {id} is given up: {fault}"));
+                    trace.log(&format!("node {id} is abandoned: {fault}"));
                     host.lost = Some(fault.to_string());
                 } else {
-                    trace.log(&format!("node {id} does not start: {fault}"));
+                    trace.log(&format!("node {id} failed to start: {fault}"));
                 }
             }
         }

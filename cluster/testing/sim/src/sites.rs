@@ -85,8 +85,8 @@ fn copy_file(from: &MemoryDisk, path: &Path, to: &MemoryDisk) {
     if log_archive::read(to, path).is_ok_and(|existing| existing == bytes) {
         return;
     }
-    to.create_dir(path.parent().unwrap_or(Path::new(""))).expect("the copy's disk has no faults");
-    log_archive::put(to, path, &bytes, 1).expect("the copy's disk has no faults");
+    to.create_dir(path.parent().unwrap_or(Path::new(""))).expect("the copy's disk has no injected faults");
+    log_archive::put(to, path, &bytes, 1).expect("the copy's disk has no injected faults");
 }
 
 /// Loads a real directory into an in-memory disk.
@@ -159,11 +159,11 @@ impl TwoSiteRun {
                 Some(endpoint) => {
                     backup::take(&endpoint.gateway, &backups, true, &|_progress| {}).await.map(drop)
                 }
-                None => Err(backup::BackupError::Rejected("nobody is there".to_owned())),
+                None => Err(backup::BackupError::Rejected("no node is running".to_owned())),
             };
             match result {
                 Ok(()) => break,
-                Err(fault) => self.trace.log(&format!("the backup is taken again: {fault}")),
+                Err(fault) => self.trace.log(&format!("retrying the backup: {fault}")),
             }
             self.supervise().await;
         }
@@ -188,7 +188,7 @@ impl TwoSiteRun {
             standby_site.start(index).await;
         }
         self.sites.push(standby_site);
-        self.trace.log("the standby follows");
+        self.trace.log("the standby is following");
         Ok(())
     }
 
@@ -302,7 +302,7 @@ impl TwoSiteRun {
                 self.network_heals_at = Some(Instant::now() + Duration::from_millis(duration_ms));
             }
             4 => {
-                self.trace.fault("Line", &format!("broken for {} ms", 3 * duration_ms));
+                self.trace.fault("Line", &format!("down for {} ms", 3 * duration_ms));
                 self.link_down_until = Instant::now() + Duration::from_millis(3 * duration_ms);
             }
             _image => {
@@ -326,7 +326,7 @@ impl TwoSiteRun {
     async fn restore_image(&mut self) {
         let index = self.rng.index(NODES);
         let Some((image, _)) = self.sites[1].hosts[index].image.take() else { return };
-        self.trace.fault("OldDisk", &format!("the standby's node {}", index + 1));
+        self.trace.fault("OldDisk", &format!("standby node {}", index + 1));
         self.sites[1].stop(index, true).await;
         self.sites[1].hosts[index].disk = image;
         self.sites[1].start(index).await;
@@ -337,13 +337,13 @@ impl TwoSiteRun {
         if is_rejected {
             self.trace.cover("a standby's node on an older copy of its disk was refused");
             self.sites[1].stop(index, true).await;
-            self.sites[1].hosts[index].lost = Some("its disk is an older copy".to_owned());
+            self.sites[1].hosts[index].lost = Some("its disk is a stale copy".to_owned());
         }
     }
 
     /// Loses the primary site and fails over. Two of the standby's three nodes are sufficient.
     async fn fail_over(&mut self) -> Result<wire::TakeoverStatus, String> {
-        self.trace.fault("SiteLost", &format!("promised until {} ms", self.recovery_point_ms));
+        self.trace.fault("SiteLost", &format!("recovery point at {} ms", self.recovery_point_ms));
         let lost_at = Instant::now();
         self.sites[0].is_lost = true;
         self.pending_restarts.retain(|(_, site, _)| *site != 0);
@@ -371,7 +371,7 @@ impl TwoSiteRun {
             if lost_at.elapsed() > FAILOVER_TIMEOUT {
                 let fault =
                     self.standby_status().and_then(|status| status.standby).map(|standby| standby.fault);
-                break Err(format!("the standby has not taken over within a minute: {fault:?}"));
+                break Err(format!("the standby did not take over within a minute: {fault:?}"));
             }
             self.supervise().await;
         }
@@ -384,7 +384,7 @@ impl TwoSiteRun {
         };
         while !is_served(&self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner)) {
             if lost_at.elapsed() > FAILOVER_TIMEOUT {
-                return Err("customers are not served within a minute".to_owned());
+                return Err("customers were not served within a minute".to_owned());
             }
             self.supervise().await;
         }
@@ -402,7 +402,7 @@ async fn run_scenario(seed: u64, trace: &Trace) -> Result<u64, String> {
     sim.start_standby().await?;
     sim.inject_faults().await;
     if sim.rng.chance(500_000) {
-        sim.trace.log("everything is put right");
+        sim.trace.log("all faults are healed");
         sim.network_heals_at = Some(Instant::now());
         sim.link_down_until = Instant::now();
         sim.loses_files = false;
@@ -412,7 +412,7 @@ async fn run_scenario(seed: u64, trace: &Trace) -> Result<u64, String> {
             sim.supervise_for(QUIET_PERIOD).await;
         }
         if sim.lag_ms > DATA_LOSS_MS_MAX {
-            return Err(format!("the standby is {} ms behind, and nothing is wrong", sim.lag_ms));
+            return Err(format!("the standby is {} ms behind although no fault is active", sim.lag_ms));
         }
     }
     let failover = sim.fail_over().await?;
@@ -435,7 +435,7 @@ async fn run_scenario(seed: u64, trace: &Trace) -> Result<u64, String> {
 /// Runs a seed on this thread, with its own virtual clock.
 pub fn run(seed: u64, verbose: bool) -> RunOutcome {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-    let runtime = runtime.expect("a runtime needs nothing");
+    let runtime = runtime.expect("building the runtime cannot fail");
     runtime.block_on(async {
         let trace = Trace::start(verbose);
         let result = run_scenario(seed, &trace).await;

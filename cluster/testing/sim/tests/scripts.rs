@@ -4,7 +4,7 @@ use std::process::Command;
 
 fn simulate(arguments: &[&str]) {
     let output = Command::new(env!("CARGO_BIN_EXE_fen-sim")).args(arguments).output();
-    let output = output.expect("the simulator starts");
+    let output = output.expect("failed to start the simulator");
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stdout));
 }
 

@@ -60,7 +60,7 @@ impl Connection for Ledger {
     }
 
     fn execute_line(&self, line: &str) -> ConnectionResult<String> {
-        let invalid_command = |reason: String| ConnectionError::Rejected(format!("this is not a command: {reason}"));
+        let invalid_command = |reason: String| ConnectionError::Rejected(format!("invalid command: {reason}"));
         let json = fen_json::parse(line).map_err(|error| invalid_command(error.to_string()))?;
         let command = fen_json::command::parse_command(&json)
             .map_err(|rejection| invalid_command(format!("{}: {}", rejection.field, rejection.reason)))?;
@@ -109,7 +109,7 @@ fn statement(
 fn range_after_cursor(booked: &Bounds<Timestamp>, direction: Direction, after: Option<&str>) -> ConnectionResult<Bounds<Timestamp>> {
     let Some(after) = after else { return Ok(booked.clone()) };
     let timestamp: u64 = after.parse().map_err(|_| {
-        ConnectionError::Cursor(format!("{after:?} is not a cursor of a search in a directory, which is a stamp"))
+        ConnectionError::Cursor(format!("invalid search cursor {after:?}: a local ledger expects a timestamp"))
     })?;
     Ok(booked.behind(Timestamp::new(timestamp), direction))
 }
@@ -156,7 +156,7 @@ fn export_page(ledger: &Ledger, request: &ExportRequest, after: Option<&str>) ->
     let (from, below) = match after {
         None => (RecordNumber::default(), None),
         Some(text) => {
-            parse_cursor(text).ok_or_else(|| ConnectionError::Cursor(format!("{text:?} is not a cursor of an export")))?
+            parse_cursor(text).ok_or_else(|| ConnectionError::Cursor(format!("invalid export cursor {text:?}")))?
         }
     };
     let page = export::page(ledger, request, PageRequest { from, below, lines_max: LINES_MAX })?;

@@ -144,10 +144,10 @@ impl PendingReply {
 }
 
 fn reply_lost() -> ConnectionError {
-    ConnectionError::Unreachable("an answer was lost inside this process".to_owned())
+    ConnectionError::Unreachable("a reply was lost inside this process".to_owned())
 }
 
 /// Returns the error for a response whose type does not match the request.
 fn response_mismatch() -> ConnectionError {
-    ConnectionError::Unreachable("the books answered something else than they were asked".to_owned())
+    ConnectionError::Unreachable("the ledger's response does not match the request type".to_owned())
 }

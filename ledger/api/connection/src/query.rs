@@ -16,16 +16,16 @@ use fen_ledger::{
 macro_rules! queries {
     ($($(#[$doc:meta])* $name:ident $call:ident($($part:ident: $type:ty),*) -> $found:ty;)*) => {
         /// A read-only query to the ledger.
-        #[allow(clippy::large_enum_variant, reason = "it is made once and answered, not kept")]
+        #[allow(clippy::large_enum_variant, reason = "a query is short-lived and never stored")]
         #[derive(Clone, PartialEq, Debug)]
         pub enum Query {
             $($(#[$doc])* $name {
-                $(#[allow(missing_docs, reason = "its name and type say it")] $part: $type,)*
+                $(#[allow(missing_docs, reason = "the field's name and type are self-explanatory")] $part: $type,)*
             },)*
         }
 
         /// The response to a [`Query`]. Each variant has the same name as its query.
-        #[allow(clippy::large_enum_variant, reason = "it is taken apart where it arrives")]
+        #[allow(clippy::large_enum_variant, reason = "a response is destructured on arrival")]
         #[derive(Clone, PartialEq, Debug)]
         pub enum Answer {
             $($(#[$doc])* $name($found),)*

@@ -101,7 +101,7 @@ fn product(json: &Json, path: &Path) -> Result<DepositProduct, FieldError> {
     let known: Vec<&str> = product_fields.into_iter().chain(term_fields).collect();
     let ledger: u32 = Fields::of(json, path, &known)?.required("ledger", integer)?;
     let currency = Currency::from_number(ledger).ok_or_else(|| {
-        path.field("ledger").error(format!("{ledger} is no currency's ISO 4217 number, such as 156 for CNY"))
+        path.field("ledger").error(format!("{ledger} is not an ISO 4217 currency number, such as 156 for CNY"))
     })?;
     let json = to_major_units(json, currency);
     let fields = Fields::of(&json, path, &known)?;
@@ -109,7 +109,7 @@ fn product(json: &Json, path: &Path) -> Result<DepositProduct, FieldError> {
     let charges = fields.optional("charges", |json, path| charges(json, path, currency, terms.overdraft.is_some()))?;
     let dormant_after = fields.optional("dormant_after_months", integer)?.unwrap_or_default();
     if dormant_after > 0 && terms.term.is_some() {
-        let reason = "is given beside term; nobody moves a certificate, so it is never dormant";
+        let reason = "cannot be combined with term; a term deposit has no movements, so it never becomes dormant";
         return Err(fields.path_of("dormant_after_months").error(reason));
     }
     Ok(DepositProduct {
@@ -274,7 +274,7 @@ fn hold_amount(json: &Json, path: &Path) -> Result<Amount, FieldError> {
     Some(money(json, path)?)
         .filter(|minor| *minor > 0)
         .map(Amount::new)
-        .ok_or_else(|| path.error("must be more than 0"))
+        .ok_or_else(|| path.error("must be greater than 0"))
 }
 
 fn level(json: &Json, path: &Path) -> Result<u8, FieldError> {
@@ -304,7 +304,7 @@ fn customer(fields: &Fields) -> Result<CustomerRecord, FieldError> {
     if record.ledger.is_zero() && limits.iter().any(Option::is_some) {
         return Err(fields
             .path_of("ledger")
-            .error("is missing; limits are amounts of one currency, such as 156 for CNY"));
+            .error("is missing; limits need a currency, such as 156 for CNY"));
     }
     Ok(record)
 }
@@ -342,7 +342,7 @@ fn bounded_list<T>(
 ) -> Result<Vec<T>, FieldError> {
     let values = list(json, path)?;
     if values.len() > count_max {
-        return Err(path.error(format!("{} elements; at most {count_max} are taken", values.len())));
+        return Err(path.error(format!("{} elements; at most {count_max} are allowed", values.len())));
     }
     parse_each(json, path, read)
 }
@@ -374,7 +374,7 @@ mod tests {
             );
             match parse_command(&parse(&line).unwrap()) {
                 Ok(ExecCommand::PutDepositProducts(products)) => Ok(products[0].terms.tiers[1].above.get()),
-                Ok(other) => panic!("another order: {other:?}"),
+                Ok(other) => panic!("unexpected command: {other:?}"),
                 Err(error) => Err(error.field),
             }
         };
@@ -400,7 +400,7 @@ mod tests {
             assert!(read(978).contains(text), "{text}: {}", read(978));
         }
         assert!(read(978).contains("\"opening\":\"0.5\"") && read(978).contains("\"free_payments\":3"));
-        assert!(read(392).contains("\"free\":\"5000\""), "a yen has no smaller unit");
+        assert!(read(392).contains("\"free\":\"5000\""), "the yen has no minor unit");
     }
 
     #[test]

@@ -164,7 +164,7 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
                 .chain(agreements)
                 .chain(Report::OPS.iter().copied())
                 .collect();
-            Err(op_path.error(format!("is not an op; known are {}", known.join(", "))))
+            Err(op_path.error(format!("is an unknown op; expected one of {}", known.join(", "))))
         }
     }
 }
@@ -188,7 +188,7 @@ fn create_accounts(fields: &[Field]) -> Result<ExecCommand, FieldError> {
     let count_max = EVENTS_MAX / 2;
     if events.len() > count_max {
         let reason =
-            format!("{} elements; with limits or opening balances at most {count_max}", events.len());
+            format!("{} elements; at most {count_max} are allowed with limits or opening balances", events.len());
         return Err(Path::Root.field("events").error(reason));
     }
     Ok(ExecCommand::OpenAccounts(events.into_iter().map(AccountEvent::into_opening).collect()))
@@ -213,7 +213,7 @@ fn tick(fields: &[Field]) -> Result<ExecCommand, FieldError> {
     let path = Path::Root.field("nanoseconds");
     let nanoseconds: u64 = integer(single_field(fields, "nanoseconds")?, &path)?;
     if nanoseconds > TIMESTAMP_MAX.get() {
-        return Err(path.error(format!("is beyond the largest, {TIMESTAMP_MAX}")));
+        return Err(path.error(format!("exceeds the maximum of {TIMESTAMP_MAX}")));
     }
     Ok(ExecCommand::Tick(nanoseconds))
 }
@@ -260,7 +260,7 @@ mod tests {
             "amount":"max","pending_id":"00000000-0000-0000-0000-000000000003","user_data_128":"4",
             "user_data_64":"18446744073709551615","user_data_32":6,"timeout":"7","ledger":8,"code":"9",
             "flags":["linked","pending","linked"],"timestamp":"10"}]}"#;
-        let ExecCommand::CreateTransfers(transfers) = read(text).unwrap() else { panic!("another order") };
+        let ExecCommand::CreateTransfers(transfers) = read(text).unwrap() else { panic!("unexpected command") };
         assert_eq!(
             transfers,
             [Transfer {
@@ -325,7 +325,7 @@ mod tests {
     fn account_accepts_limit_and_opening_balance() {
         let line = r#"{"op":"create_accounts","events":[{"id":1,"ledger":1,"code":1},{"id":2,"limit":"500",
             "opening_balance":{"side":"credit","amount":"70","contra_account_id":9,"transfer_id":"0x77"}}]}"#;
-        let ExecCommand::OpenAccounts(openings) = read(line).unwrap() else { panic!("another order") };
+        let ExecCommand::OpenAccounts(openings) = read(line).unwrap() else { panic!("unexpected command") };
         assert!(!openings[0].has_balance());
         assert_eq!((openings[1].limit, openings[1].opening_credit), (Amount::new(500), Amount::new(70)));
         assert_eq!(
@@ -353,7 +353,7 @@ mod tests {
     #[test]
     fn chain_end_accepts_any_transfer_of_the_chain() {
         let line = r#"{"op":"void_pending_chains","events":[{"id":"5","pending_id":"3"}]}"#;
-        let ExecCommand::VoidPendingChains(ends) = read(line).unwrap() else { panic!("another order") };
+        let ExecCommand::VoidPendingChains(ends) = read(line).unwrap() else { panic!("unexpected command") };
         assert_eq!((ends[0].id, ends[0].pending_id), (TransferId::new(5), TransferId::new(3)));
         assert_eq!(ends[0].flags, TransferFlags::VOID_PENDING_TRANSFER);
         assert_eq!(error_field(r#"{"op":"post_pending_chains","events":[{"flags":[]}]}"#), "events[0].flags");

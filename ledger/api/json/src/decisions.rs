@@ -80,13 +80,13 @@ fn score(json: &Json, path: &Path) -> Result<Score, FieldError> {
         Json::Number(digits) => *digits,
         Json::Null | Json::Boolean(_) | Json::Text(_) | Json::List(_) | Json::Object(_) => text(json, path)?,
     };
-    digits.parse().map_err(|()| path.error(format!("'{digits}' is not a decimal with 10 places at most")))
+    digits.parse().map_err(|()| path.error(format!("'{digits}' is not a decimal with at most 10 places")))
 }
 
 fn shared(json: &Json, path: &Path) -> Result<Vec<SharedRecord>, FieldError> {
     let records = list(json, path)?;
     if records.len() > SHARED_MAX {
-        return Err(path.error(format!("{} elements; a decision takes at most {SHARED_MAX}", records.len())));
+        return Err(path.error(format!("{} elements; a decision allows at most {SHARED_MAX}", records.len())));
     }
     let record = |(index, json): (usize, &Json)| {
         let path = path.element(index);
@@ -139,14 +139,14 @@ mod tests {
                 let operation = operations.remove(0);
                 Ok((operation.account_id.get(), operation.act))
             }
-            Ok(other) => panic!("another order: {other:?}"),
+            Ok(other) => panic!("unexpected command: {other:?}"),
             Err(error) => Err((error.field, error.reason)),
         }
     }
 
     #[test]
     fn decision_without_account_is_stored_under_its_own_id() {
-        let (account, AgreementAction::Decide(decision)) = read(LINE).unwrap() else { panic!("another act") };
+        let (account, AgreementAction::Decide(decision)) = read(LINE).unwrap() else { panic!("unexpected action") };
         assert_eq!((account, decision.id, decision.score.to_string().as_str()), (17, 17, "440"));
         assert_eq!((decision.model, decision.shared[0].consent), ([15; 32], 5));
         let (account, _) = read(&LINE.replace("\"id\"", "\"account_id\":9,\"id\"")).unwrap();

@@ -106,7 +106,7 @@ pub(crate) fn terms(fields: &Fields, currency: Currency) -> Result<DepositTerms,
     Ok(DepositTerms {
         tiers: rates
             .or_else(zero_rate)
-            .ok_or_else(|| fields.path_of("annual_rate").error("is missing; state it or tiers"))?,
+            .ok_or_else(|| fields.path_of("annual_rate").error("is missing; specify it or tiers"))?,
         tier_rule: fields.optional("tier_rule", tier_rule)?.unwrap_or(TierRule::WholeBalance),
         changes: fields.optional("changes", |json, path| changes(json, path, currency))?.unwrap_or_default(),
         change_rule: fields.optional("change_rule", change_rule)?.unwrap_or(ChangeRule::ByDays),
@@ -158,7 +158,8 @@ fn signed_money(json: &Json, path: &Path, currency: Currency) -> Result<i128, Fi
     let minor = Money::parse(amount, currency.decimals()).and_then(|money| i128::try_from(money.get()).ok());
     minor.map(|minor| sign * minor).ok_or_else(|| {
         path.error(format!(
-            "'{digits}' is not an amount of {currency}; write it like \"{example}\", or \"-{example}\" for a withdrawal, {} decimals at most",
+            "'{digits}' is not a valid {currency} amount; write it like \"{example}\", or \
+             \"-{example}\" for a withdrawal, with at most {} decimals",
             currency.decimals()
         ))
     })
@@ -177,7 +178,7 @@ fn rates(fields: &Fields, currency: Currency) -> Result<Option<Vec<Tier>>, Field
     match (fields.optional("annual_rate", annual_rate)?, tiers) {
         (Some(annual_rate), None) => Ok(Some(vec![Tier { above: Money::ZERO, annual_rate }])),
         (None, tiers) => Ok(tiers),
-        (Some(_), Some(_)) => Err(fields.path_of("tiers").error("is given beside annual_rate; state one")),
+        (Some(_), Some(_)) => Err(fields.path_of("tiers").error("cannot be combined with annual_rate; specify only one")),
     }
 }
 
@@ -199,7 +200,7 @@ fn changes(json: &Json, path: &Path, currency: Currency) -> Result<Vec<RateChang
         let tiers = rates(&fields, currency)?;
         Ok(RateChange {
             on: fields.required("on", day)?,
-            tiers: tiers.ok_or_else(|| path.field("annual_rate").error("is missing; state it or tiers"))?,
+            tiers: tiers.ok_or_else(|| path.field("annual_rate").error("is missing; specify it or tiers"))?,
         })
     })?;
     changes.sort_by_key(|change| change.on);
@@ -243,7 +244,7 @@ fn posting(json: &Json, path: &Path) -> Result<(Posting, Option<u8>), FieldError
 fn unit(json: &Json, path: &Path, currency: Currency) -> Result<RoundingUnit, FieldError> {
     let digits = decimal_digits(json, path, "\"0.01\"")?;
     RoundingUnit::parse(digits, currency.decimals()).ok_or_else(|| {
-        path.error(format!("'{digits}' is nothing to round to; write it like \"0.01\", 9 decimals at most"))
+        path.error(format!("'{digits}' is not a valid rounding unit; write it like \"0.01\", with at most 9 decimals"))
     })
 }
 
@@ -298,7 +299,7 @@ fn introductory(json: &Json, path: &Path, currency: Currency) -> Result<Introduc
     let tiers = rates(&fields, currency)?;
     Ok(IntroductoryRates {
         months: fields.required("months", integer)?,
-        tiers: tiers.ok_or_else(|| path.field("annual_rate").error("is missing; state it or tiers"))?,
+        tiers: tiers.ok_or_else(|| path.field("annual_rate").error("is missing; specify it or tiers"))?,
     })
 }
 
@@ -334,8 +335,8 @@ fn term(json: &Json, path: &Path) -> Result<Term, FieldError> {
     match (fields.optional("months", integer)?, fields.optional("matures_on", day)?) {
         (Some(months), None) => Ok(Term::Months(months)),
         (None, Some(day)) => Ok(Term::MaturesOn(day)),
-        (None, None) => Err(path.field("months").error("is missing; state it or matures_on")),
-        (Some(_), Some(_)) => Err(path.field("matures_on").error("is given beside months; state one")),
+        (None, None) => Err(path.field("months").error("is missing; specify it or matures_on")),
+        (Some(_), Some(_)) => Err(path.field("matures_on").error("cannot be combined with months; specify only one")),
     }
 }
 

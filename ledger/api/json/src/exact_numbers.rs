@@ -55,7 +55,7 @@ mod tests {
         let response = r#"{"op":"x","results":[{"id":"9","timestamp":1797901291371565218,"user_data_64":0,"code":7,"flags":[]}]}"#;
         let text = r#"{"op":"x","results":[{"id":"9","timestamp":"1797901291371565218","user_data_64":"0","code":7,"flags":[]}]}"#;
         assert_eq!(quote_large_numbers(response), text);
-        assert_eq!(quote_large_numbers(text), text, "asked twice, it is the same");
+        assert_eq!(quote_large_numbers(text), text, "the conversion is idempotent");
     }
 
     #[test]

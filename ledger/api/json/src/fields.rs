@@ -65,7 +65,7 @@ pub fn object<'j, 'a>(
         return Err(path.error(format!("must be an object, not {}", json.kind())));
     };
     if fields.len() > FIELDS_MAX {
-        return Err(path.error(format!("{} fields; at most {FIELDS_MAX} are read", fields.len())));
+        return Err(path.error(format!("{} fields; at most {FIELDS_MAX} are allowed", fields.len())));
     }
     for (index, (name, _)) in fields.iter().enumerate() {
         if fields[..index].iter().any(|(earlier, _)| earlier == name) {
@@ -117,7 +117,7 @@ pub fn boolean(json: &Json, path: &Path) -> Result<bool, FieldError> {
 /// Parses an integer from 0 to the type's maximum, given as a JSON number or a string of decimal digits.
 pub fn integer<T: TryFrom<u128> + BoundedInteger>(json: &Json, path: &Path) -> Result<T, FieldError> {
     let value = decimal(digits(json, path)?, path, T::MAX_VALUE)?;
-    T::try_from(value).map_err(|_| path.error(format!("is beyond the largest, {}", T::MAX_VALUE)))
+    T::try_from(value).map_err(|_| path.error(format!("exceeds the maximum of {}", T::MAX_VALUE)))
 }
 
 /// Parses an amount in minor units: an integer, or `"max"` for 2^128 - 1.
@@ -230,14 +230,14 @@ fn digits<'j>(json: &'j Json<'_>, path: &Path) -> Result<&'j str, FieldError> {
         Json::Number(digits) => Ok(digits),
         Json::Text(text) => Ok(text),
         Json::Null | Json::Boolean(_) | Json::List(_) | Json::Object(_) => {
-            Err(path.error(format!("must be a whole number, not {}", json.kind())))
+            Err(path.error(format!("must be an integer, not {}", json.kind())))
         }
     }
 }
 
 fn decimal(digits: &str, path: &Path, max: u128) -> Result<u128, FieldError> {
     if digits.is_empty() {
-        return Err(path.error("must be a whole number, not an empty string"));
+        return Err(path.error("must be an integer, not an empty string"));
     }
     if let Some(rest) = digits.strip_prefix('-')
         && rest.bytes().all(|byte| byte.is_ascii_digit())
@@ -246,12 +246,12 @@ fn decimal(digits: &str, path: &Path, max: u128) -> Result<u128, FieldError> {
     }
     if !digits.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(
-            path.error(format!("must be a whole number in decimal digits, not {}", quote_truncated(digits)))
+            path.error(format!("must be a decimal integer, not {}", quote_truncated(digits)))
         );
     }
     match digits.parse::<u128>() {
         Ok(value) if value <= max => Ok(value),
-        Ok(_) | Err(_) => Err(path.error(format!("is beyond the largest, {max}"))),
+        Ok(_) | Err(_) => Err(path.error(format!("exceeds the maximum of {max}"))),
     }
 }
 
@@ -283,7 +283,7 @@ pub fn required<T>(value: Option<T>, path: &Path, name: &str) -> Result<T, Field
 
 /// Creates the error for a field that is not in `known`.
 pub fn unknown_field(path: &Path, known: &[&str]) -> FieldError {
-    path.error(format!("is not a field here; known are {}", known.join(", ")))
+    path.error(format!("is an unknown field; expected one of {}", known.join(", ")))
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use crate::{Json, Path, FieldError, object};
 use fen_book::{AccountFilter, EVENTS_MAX, QueryFilter};
 
 /// The maximum number of results in one reply, used when `limit` is omitted.
-#[allow(clippy::cast_possible_truncation, reason = "it is some thousands")]
+#[allow(clippy::cast_possible_truncation, reason = "the value is only a few thousand")]
 const RESULTS_MAX: u32 = EVENTS_MAX as u32;
 
 /// Parses the filter of `get_account_transfers` and `get_account_balances`.

@@ -55,7 +55,7 @@ pub(crate) fn batch<T>(
     let values = list(json, &path)?;
     if values.len() > count_max {
         let reason = format!(
-            "{} elements; such a command takes at most {count_max}, send the rest in another",
+            "{} elements; this command accepts at most {count_max}, send the rest in another command",
             values.len()
         );
         return Err(path.error(reason));
@@ -78,7 +78,7 @@ pub(crate) fn events<T>(
     let path = root.field("events");
     let count = list(events, &path)?.len();
     if count > count_max {
-        return Err(path.error(format!("{count} elements; a command takes at most {count_max}")));
+        return Err(path.error(format!("{count} elements; a command accepts at most {count_max}")));
     }
     parse_each(events, &path, read)
 }

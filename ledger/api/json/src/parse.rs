@@ -15,7 +15,7 @@ pub struct SyntaxError {
 
 impl std::fmt::Display for SyntaxError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "not JSON at column {}: {}", self.column, self.message)
+        write!(f, "invalid JSON at column {}: {}", self.column, self.message)
     }
 }
 
@@ -27,7 +27,7 @@ impl SyntaxError {
         let column =
             1 + before.len() - before.iter().rposition(|byte| *byte == b'\n').map_or(0, |newline| newline + 1);
         if text.trim_end().contains('\n') {
-            format!("not JSON at line {line}, column {column}: {}", self.message)
+            format!("invalid JSON at line {line}, column {column}: {}", self.message)
         } else {
             self.to_string()
         }
@@ -41,7 +41,7 @@ pub fn parse(text: &str) -> Result<Json<'_>, SyntaxError> {
     let value = cursor.value(0)?;
     cursor.skip_whitespace();
     if cursor.offset < text.len() {
-        return Err(cursor.syntax_error("something follows the value"));
+        return Err(cursor.syntax_error("trailing characters after the value"));
     }
     Ok(value)
 }
@@ -81,7 +81,7 @@ impl<'a> TextCursor<'a> {
             return Err(self.syntax_error("nested too deeply"));
         }
         match self.peek() {
-            None => Err(self.syntax_error("the text ends where a value must stand")),
+            None => Err(self.syntax_error("unexpected end of input, expected a value")),
             Some(b'{') => self.object(depth),
             Some(b'[') => self.list(depth),
             Some(b'"') => Ok(Json::Text(self.string()?)),
@@ -89,7 +89,7 @@ impl<'a> TextCursor<'a> {
             Some(b't') => self.literal("true", Json::Boolean(true)),
             Some(b'f') => self.literal("false", Json::Boolean(false)),
             Some(b'n') => self.literal("null", Json::Null),
-            Some(_) => Err(self.syntax_error(self.common_mistake_hint().unwrap_or("a value must stand here"))),
+            Some(_) => Err(self.syntax_error(self.common_mistake_hint().unwrap_or("expected a value"))),
         }
     }
 
@@ -98,19 +98,19 @@ impl<'a> TextCursor<'a> {
         let rest = &self.text[self.offset..];
         let starts_with_any = |prefixes: &[&str]| prefixes.iter().any(|prefix| rest.starts_with(prefix));
         match () {
-            () if starts_with_any(&["//", "/*", "#"]) => Some("a comment stands here, and JSON has none"),
+            () if starts_with_any(&["//", "/*", "#"]) => Some("comments are not allowed in JSON"),
             () if starts_with_any(&["```"]) => {
-                Some("lines with ``` stand around a text in chats and documents: take them away")
+                Some("Markdown code fence: remove the lines with ```")
             }
-            () if starts_with_any(&["NaN", "Infinity", "-Infinity", "nan", "inf"]) => Some("there is no number here"),
+            () if starts_with_any(&["NaN", "Infinity", "-Infinity", "nan", "inf"]) => Some("NaN and infinity are not valid numbers"),
             () if starts_with_any(&["'", "\u{2018}", "\u{2019}", "\u{201c}", "\u{201d}", "\u{201e}"]) => {
-                Some("texts stand in plain double quotes")
+                Some("strings must use plain double quotes")
             }
             () if starts_with_any(&["\u{a0}", "\u{202f}", "\u{3000}"]) => {
-                Some("a space that does not break stands here: type a plain one")
+                Some("non-breaking space: replace it with a plain space")
             }
-            () if starts_with_any(&["\u{feff}"]) => Some("a byte-order mark stands here: take it away"),
-            () if starts_with_any(&["True", "False", "None"]) => Some("true, false and null are written small"),
+            () if starts_with_any(&["\u{feff}"]) => Some("byte-order mark: remove it"),
+            () if starts_with_any(&["True", "False", "None"]) => Some("true, false and null must be lower case"),
             () => None,
         }
     }
@@ -120,7 +120,7 @@ impl<'a> TextCursor<'a> {
             self.offset += keyword.len();
             Ok(value)
         } else {
-            Err(self.syntax_error("a value must stand here"))
+            Err(self.syntax_error("expected a value"))
         }
     }
 
@@ -136,13 +136,13 @@ impl<'a> TextCursor<'a> {
             if self.peek() != Some(b'"') {
                 let is_trailing_comma = self.peek() == Some(b'}') && !fields.is_empty();
                 let message =
-                    if is_trailing_comma { Some("a comma stands before the }: take it away") } else { self.common_mistake_hint() };
-                return Err(self.syntax_error(message.unwrap_or("a field's name in double quotes must stand here")));
+                    if is_trailing_comma { Some("trailing comma before }: remove it") } else { self.common_mistake_hint() };
+                return Err(self.syntax_error(message.unwrap_or("expected a field name in double quotes")));
             }
             let name = self.string()?;
             self.skip_whitespace();
             if !self.consume(b':') {
-                return Err(self.syntax_error("a colon must follow a field's name"));
+                return Err(self.syntax_error("expected a colon after the field name"));
             }
             self.skip_whitespace();
             fields.push((name, self.value(depth + 1)?));
@@ -151,7 +151,7 @@ impl<'a> TextCursor<'a> {
                 return Ok(Json::Object(fields));
             }
             if !self.consume(b',') {
-                return Err(self.syntax_error("a comma or } must follow a field"));
+                return Err(self.syntax_error("expected a comma or } after the field"));
             }
         }
     }
@@ -166,7 +166,7 @@ impl<'a> TextCursor<'a> {
         loop {
             self.skip_whitespace();
             if self.peek() == Some(b']') {
-                return Err(self.syntax_error("a comma stands before the ]: take it away"));
+                return Err(self.syntax_error("trailing comma before ]: remove it"));
             }
             values.push(self.value(depth + 1)?);
             self.skip_whitespace();
@@ -174,7 +174,7 @@ impl<'a> TextCursor<'a> {
                 return Ok(Json::List(values));
             }
             if !self.consume(b',') {
-                return Err(self.syntax_error("a comma or ] must follow a value"));
+                return Err(self.syntax_error("expected a comma or ] after the value"));
             }
         }
     }
@@ -185,7 +185,7 @@ impl<'a> TextCursor<'a> {
         self.consume(b'-');
         if self.consume(b'0') {
             if matches!(self.peek(), Some(b'0'..=b'9')) {
-                return Err(self.syntax_error("a number must not begin with 0"));
+                return Err(self.syntax_error("a number must not have a leading zero"));
             }
         } else {
             self.digits()?;
@@ -207,7 +207,7 @@ impl<'a> TextCursor<'a> {
         while matches!(self.peek(), Some(b'0'..=b'9')) {
             self.offset += 1;
         }
-        if self.offset == start { Err(self.syntax_error("a digit must stand here")) } else { Ok(()) }
+        if self.offset == start { Err(self.syntax_error("expected a digit")) } else { Ok(()) }
     }
 
     /// Parses a string, copying it only if it contains escapes.
@@ -216,7 +216,7 @@ impl<'a> TextCursor<'a> {
         let start = self.offset;
         loop {
             match self.peek() {
-                None => return Err(self.syntax_error("a string is not closed")),
+                None => return Err(self.syntax_error("unterminated string")),
                 Some(b'"') => {
                     let text = &self.text[start..self.offset];
                     self.offset += 1;
@@ -234,7 +234,7 @@ impl<'a> TextCursor<'a> {
         let mut copied = self.offset;
         loop {
             match self.peek() {
-                None => return Err(self.syntax_error("a string is not closed")),
+                None => return Err(self.syntax_error("unterminated string")),
                 Some(b'"') => {
                     text.push_str(&self.text[copied..self.offset]);
                     self.offset += 1;
@@ -254,7 +254,7 @@ impl<'a> TextCursor<'a> {
 
     /// Parses the escape sequence after a backslash.
     fn escape(&mut self) -> Result<char, SyntaxError> {
-        let Some(byte) = self.peek() else { return Err(self.syntax_error("a string is not closed")) };
+        let Some(byte) = self.peek() else { return Err(self.syntax_error("unterminated string")) };
         let unescaped = match byte {
             b'"' => '"',
             b'\\' => '\\',
@@ -265,7 +265,7 @@ impl<'a> TextCursor<'a> {
             b'r' => '\r',
             b't' => '\t',
             b'u' => return self.unicode(),
-            _ => return Err(self.syntax_error("an unknown escape")),
+            _ => return Err(self.syntax_error("invalid escape sequence")),
         };
         self.offset += 1;
         Ok(unescaped)
@@ -275,17 +275,17 @@ impl<'a> TextCursor<'a> {
     fn unicode(&mut self) -> Result<char, SyntaxError> {
         let high = self.four_hex()?;
         if !(0xd800..0xe000).contains(&high) {
-            return char::from_u32(high).ok_or_else(|| self.syntax_error("no such character"));
+            return char::from_u32(high).ok_or_else(|| self.syntax_error("invalid Unicode code point"));
         }
         if high >= 0xdc00 || !self.consume(b'\\') || self.peek() != Some(b'u') {
-            return Err(self.syntax_error("half of a surrogate pair"));
+            return Err(self.syntax_error("unpaired surrogate"));
         }
         let low = self.four_hex()?;
         if !(0xdc00..0xe000).contains(&low) {
-            return Err(self.syntax_error("half of a surrogate pair"));
+            return Err(self.syntax_error("unpaired surrogate"));
         }
         let code = 0x1_0000 + ((high - 0xd800) << 10) + (low - 0xdc00);
-        char::from_u32(code).ok_or_else(|| self.syntax_error("no such character"))
+        char::from_u32(code).ok_or_else(|| self.syntax_error("invalid Unicode code point"))
     }
 
     /// Consumes `u` and four hexadecimal digits.
@@ -293,10 +293,10 @@ impl<'a> TextCursor<'a> {
         self.offset += 1;
         let digits = self.text.get(self.offset..self.offset + 4).filter(|d| d.bytes().all(|b| b.is_ascii_hexdigit()));
         let Some(digits) = digits else {
-            return Err(self.syntax_error("four hexadecimal digits must stand here"));
+            return Err(self.syntax_error("expected four hexadecimal digits"));
         };
         self.offset += 4;
-        u32::from_str_radix(digits, 16).map_err(|_| self.syntax_error("four hexadecimal digits must stand here"))
+        u32::from_str_radix(digits, 16).map_err(|_| self.syntax_error("expected four hexadecimal digits"))
     }
 }
 

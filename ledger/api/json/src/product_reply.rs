@@ -296,7 +296,7 @@ mod tests {
     use super::*;
 
     fn read(fields: &Value) -> Product {
-        parse_product(fields).expect("put_product puts products")
+        parse_product(fields).expect("the fields are a valid put_product command")
     }
 
     fn value_and_source(product: &Product, name: &str) -> Option<(Option<Value>, TermSource)> {
@@ -335,7 +335,7 @@ mod tests {
         assert_eq!(value_and_source(&product, "annual_rate"), Some((Some(json!("0")), TermSource::Loan)));
         assert_eq!(value_and_source(&product, "periods"), Some((None, TermSource::Loan)));
         assert_eq!(value_and_source(&product, "penalty_multiple"), Some((Some(json!("1.5")), TermSource::Default)));
-        assert_eq!(value_and_source(&product, "draws_max"), None, "no bound");
+        assert_eq!(value_and_source(&product, "draws_max"), None, "no limit is set");
         let mut response = String::new();
         ProductResponse { product, version: 2 }.write(&mut response);
         let response: Value = serde_json::from_str(&response).unwrap();

@@ -221,7 +221,7 @@ fn compensation(json: &Json, path: &Path) -> Result<Compensation, FieldError> {
 fn minor(json: &Json, path: &Path) -> Result<Money, FieldError> {
     let amount: u128 = integer(json, path)?;
     let bounded = if amount > MONEY_MAX { None } else { i128::try_from(amount).ok() };
-    bounded.map(Money::new).ok_or_else(|| path.error(format!("is beyond the largest, {MONEY_MAX}")))
+    bounded.map(Money::new).ok_or_else(|| path.error(format!("exceeds the maximum of {MONEY_MAX}")))
 }
 
 fn allocation(json: &Json, path: &Path) -> Result<Allocation, FieldError> {
@@ -233,13 +233,14 @@ fn allocation(json: &Json, path: &Path) -> Result<Allocation, FieldError> {
         return Ok(allocation);
     };
     Allocation::new(&order, direction)
-        .ok_or_else(|| path.field("order").error(format!("must name each of the {TARGETS} entries once")))
+        .ok_or_else(|| path.field("order").error(format!("must list each of the {TARGETS} entries exactly once")))
 }
 
 fn targets(json: &Json, path: &Path) -> Result<Vec<Target>, FieldError> {
     parse_each(json, path, |json, path| {
         Target::from_name(text(json, path)?).ok_or_else(|| {
-            path.error("must be past_due, due or in_advance, a point, and penalty, fee, interest or principal")
+            path.error("must be past_due, due or in_advance, followed by a dot and penalty, fee, interest or \
+                 principal")
         })
     })
 }

@@ -29,7 +29,7 @@ fn range<T: PartialOrd + Copy>(
     let low = if low.is_empty() { min } else { parse_bound(low)? };
     let high = if high.is_empty() { max } else { parse_bound(high)? };
     if high < low {
-        return Err(format!("{text}: it ends before it begins; write the lower end first"));
+        return Err(format!("{text}: the range ends before it starts; put the lower bound first"));
     }
     Ok((low..=high).into())
 }
@@ -51,7 +51,7 @@ where
     T: std::str::FromStr + UpperBounded + Default + PartialOrd + Copy,
 {
     range(text, T::default(), T::UPPER_BOUND, |number| {
-        number.parse().map_err(|_| format!("{number:?} is not a whole number that this field can have"))
+        number.parse().map_err(|_| format!("{number:?} is not a valid integer for this field"))
     })
 }
 
@@ -69,7 +69,7 @@ pub fn flags<'a, T: Copy>(
         let flag = known.iter().find(|(known, _)| *known == name).map(|(_, flag)| *flag);
         flag.map(|flag| combine(combined, flag)).ok_or_else(|| {
             let known: Vec<&str> = known.iter().map(|(name, _)| *name).collect();
-            format!("there is no flag {name:?}; known are {}", known.join(", "))
+            format!("unknown flag {name:?}; expected one of {}", known.join(", "))
         })
     })
 }

@@ -103,7 +103,7 @@ fn penalty_rate(json: &Json, path: &Path) -> Result<u32, FieldError> {
     let exact = quotient.filter(|quotient| quotient * u128::from(rate.denominator()) == millionths);
     exact
         .and_then(|quotient| u32::try_from(quotient).ok())
-        .ok_or_else(|| path.error(format!("{rate} is too exact: penalty interest has up to four decimals")))
+        .ok_or_else(|| path.error(format!("{rate} is too precise: a penalty rate has at most four decimal places")))
 }
 
 /// Returns the annual penalty rate, if one was agreed.
@@ -116,10 +116,10 @@ fn annual_penalty_rate(late: LateTerms) -> Option<Percent> {
 fn late_fields(late: LateTerms) -> String {
     let mut fields = String::new();
     if let Some(rate) = annual_penalty_rate(late) {
-        write!(fields, ",\"penalty_rate\":\"{rate}\"").expect("a string takes it");
+        write!(fields, ",\"penalty_rate\":\"{rate}\"").expect("writing to a string cannot fail");
     }
     if late.product_id != 0 {
-        write!(fields, ",\"overdue_product_id\":\"{}\"", late.product_id).expect("a string takes it");
+        write!(fields, ",\"overdue_product_id\":\"{}\"", late.product_id).expect("writing to a string cannot fail");
     }
     fields
 }

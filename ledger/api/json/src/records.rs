@@ -124,7 +124,7 @@ fn flags<F: Copy>(
         let name = text(value, &at)?;
         let Some((_, flag)) = names.iter().find(|(known, _)| *known == name) else {
             let known: Vec<&str> = names.iter().map(|(known, _)| *known).collect();
-            return Err(at.error(format!("is not a flag here; known are {}", known.join(", "))));
+            return Err(at.error(format!("is not a valid flag here; expected one of {}", known.join(", "))));
         };
         bits = with(bits, *flag);
     }

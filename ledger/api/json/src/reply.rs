@@ -207,7 +207,7 @@ impl_json_response! {
 
 /// Serializes plain data as JSON.
 pub(crate) fn to_json(value: &impl Serialize) -> String {
-    serde_json::to_string(value).expect("an answer is plain data")
+    serde_json::to_string(value).expect("serializing a response cannot fail")
 }
 
 #[cfg(test)]

@@ -79,7 +79,7 @@ impl Serialize for Date {
 impl<'de> Deserialize<'de> for Date {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = String::deserialize(deserializer)?;
-        Day::parse(&text).map(Self).ok_or_else(|| de::Error::custom(format!("'{text}' is no date")))
+        Day::parse(&text).map(Self).ok_or_else(|| de::Error::custom(format!("'{text}' is not a valid date")))
     }
 }
 
@@ -246,7 +246,7 @@ macro_rules! responses {
     }) => {
         $(#[$about])+
         #[derive(Clone, PartialEq, Eq, Debug, serde::Serialize, serde::Deserialize, $($more),*)]
-        #[allow(missing_docs, clippy::option_option, reason = "a field bears its name in JSON, and is null or absent there")]
+        #[allow(missing_docs, clippy::option_option, reason = "fields are named as in JSON, where they may be null or absent")]
         pub struct $name {
             $($(#[doc = $words])* $(#[serde($($how)+)])? pub $field: $type,)*
         }
@@ -284,7 +284,7 @@ pub(crate) use responses;
 
 #[cfg(test)]
 mod tests {
-    #![allow(unreachable_pub, reason = "answers are public")]
+    #![allow(unreachable_pub, reason = "response structs are public")]
 
     use super::*;
 

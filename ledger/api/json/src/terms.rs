@@ -216,7 +216,8 @@ pub(crate) fn money(json: &Json, at: &Path, currency: Currency) -> Result<Money,
     let digits = decimal_digits(json, at, &example)?;
     Money::parse(digits, decimals).ok_or_else(|| {
         at.error(format!(
-            "'{digits}' is not an amount of {currency}; write it like {example}, {decimals} decimals at most"
+            "'{digits}' is not an amount of {currency}; write it like {example}, with at most \
+             {decimals} decimal places"
         ))
     })
 }
@@ -243,7 +244,7 @@ pub fn booking_date(json: &Json, at: &Path) -> Result<Day, FieldError> {
     if day.number() > 0 {
         Ok(day)
     } else {
-        Err(at.error(format!("{day} is before 1970-01-02: look at the year")))
+        Err(at.error(format!("{day} is before 1970-01-02: check the year")))
     }
 }
 
@@ -251,9 +252,9 @@ fn rate(fields: &Fields) -> Result<Rate, FieldError> {
     match (fields.optional("annual_rate", percent)?, fields.optional("daily_rate", percent)?) {
         (Some(annual), None) => Ok(Rate::annual(annual)),
         (None, Some(daily)) => Ok(Rate::daily(daily)),
-        (None, None) => Err(fields.path.field("annual_rate").error("is missing; state it or daily_rate")),
+        (None, None) => Err(fields.path.field("annual_rate").error("is missing; specify it or daily_rate")),
         (Some(_), Some(_)) => {
-            Err(fields.path.field("daily_rate").error("is given beside annual_rate; state one"))
+            Err(fields.path.field("daily_rate").error("conflicts with annual_rate; specify only one"))
         }
     }
 }
@@ -271,11 +272,11 @@ fn timing(fields: &Fields) -> Result<Timing, FieldError> {
         return Err(fields
             .path
             .field("periods")
-            .error(format!("is not {}, the number of due_dates", due_dates.len())));
+            .error(format!("must be {}, the number of due_dates", due_dates.len())));
     }
     let first_due_on = fields.optional("first_due_on", day)?;
     if first_due_on.is_some() && first_due_on != due_dates.first().copied() {
-        return Err(fields.path.field("first_due_on").error("is not the first of due_dates"));
+        return Err(fields.path.field("first_due_on").error("must be the first of due_dates"));
     }
     Ok(Timing::Dates { due_dates, period })
 }

@@ -197,7 +197,7 @@ mod tests {
         let control = account(control_account(101, Role::FeeIncome), CONTROL_CODE + 5);
         let fee_source = BalanceSource::Loans { role: Role::FeeIncome, product: Some(product_bits(101)) };
         assert_eq!(BalanceSource::of(&control), fee_source);
-        assert_eq!(BalanceSource::of(&internal::closing(&control)), fee_source, "the other side has the same place");
+        assert_eq!(BalanceSource::of(&internal::closing(&control)), fee_source, "the closing account has the same mapping key");
         let deposit_control = account(AccountId::new(u128::from(u64::MAX) << 64 | 0x65f0), 9_050);
         assert_eq!(BalanceSource::of(&internal::closing(&deposit_control)), BalanceSource::Code(9_050));
         assert_eq!(

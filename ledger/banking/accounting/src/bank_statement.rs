@@ -183,20 +183,23 @@ pub fn read(bytes: &[u8]) -> Result<Vec<BankStatement>, String> {
         mt940::read(content)?
     } else {
         return Err(
-            "this is no statement of an account: camt.053 (XML) and MT940 are read, and CSV by a mapping"
+            "not an account statement: supported formats are camt.053 (XML), MT940, and CSV with a \
+             mapping"
                 .to_owned(),
         );
     };
     if statements.is_empty() {
-        return Err("there is no statement in this file".to_owned());
+        return Err("the file contains no statement".to_owned());
     }
     if statements.iter().all(BankStatement::is_interim) {
-        return Err("this is an interim report or a notification (MT942, camt.052, camt.054): its entries come again in the statement of the day; fetch that one (MT940, camt.053)".to_owned());
+        return Err("this is an interim report or a notification (MT942, camt.052, camt.054): its entries are \
+             repeated in the end-of-day statement; download that instead (MT940, camt.053)".to_owned());
     }
     match statements.iter().find(|statement| !statement.adds_up()) {
         None => Ok(statements),
         Some(unbalanced) => Err(format!(
-            "the entries of account {} do not lead from its opening to its closing balance: a part is missing, or was changed; fetch the statement again",
+            "the entries of account {} do not add up to the difference between its opening and \
+             closing balances: the file is incomplete or was altered; download the statement again",
             unbalanced.account
         )),
     }

@@ -22,7 +22,7 @@ impl BusinessYear {
         let last = first.and_then(|first| first.plus_months(12)).and_then(|next| next.plus_days(-1));
         let days = first.zip(last).map(|(first, last)| Self { first, last });
         days.ok_or_else(|| {
-            AccountingError::rejected(format!("there is no year {year} here"), "state it like 2026")
+            AccountingError::rejected(format!("year {year} is out of range"), "specify a year such as 2026")
         })
     }
 

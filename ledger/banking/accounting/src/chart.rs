@@ -191,7 +191,7 @@ impl Chart {
                         self.overdrawn.insert(index_of, other);
                     }
                     Some(_) | None => errors.push(format!(
-                        "line {}: overdrawn: name an account of the balance sheet, '{number}' is none",
+                        "line {}: overdrawn: '{number}' is not a balance sheet account",
                         account.line
                     )),
                 }
@@ -227,7 +227,7 @@ impl Chart {
     /// Returns the code of the ledger accounts that hold retained earnings.
     pub fn retained_code(&self) -> u16 {
         let code = self.with_number(&self.retained_earnings).find_map(|(_, account)| account.codes.first());
-        *code.expect("a chart is read only if its retained earnings have a code")
+        *code.expect("parsing ensures that retained earnings have a code")
     }
 
     /// Indexes each code, role and product. Returns an error message for each duplicate mapping.
@@ -236,7 +236,8 @@ impl Chart {
         let mut report_duplicate = |subject: String, one: usize, other: usize| {
             let [one, other] = [one, other].map(|index_of| &self.accounts[index_of]);
             errors.push(format!(
-                "line {}: {subject} has a place already: {} (line {}); take it out of one of them",
+                "line {}: {subject} is already mapped to {} (line {}); remove it from one of the two \
+                 accounts",
                 other.line,
                 one.title(),
                 one.line

@@ -167,8 +167,9 @@ fn retained(books: &dyn Connection, chart: &Chart) -> Result<Account, Accounting
         [one] => Ok(*one),
         several => several.iter().find(|account| account.id == default_account.id).copied().ok_or_else(|| {
             AccountingError::rejected(
-                format!("{} accounts have code {code}, that of retained earnings", several.len()),
-                "give one of them a code of its own, and state it for that account of the chart",
+                format!("{} accounts have the retained earnings code {code}", several.len()),
+                "give one of them a unique code, and specify it for the retained earnings account in \
+                 the chart",
             )
         }),
     }
@@ -269,8 +270,8 @@ impl Closing {
             if self.changed_ledgers.contains(&ledger) || prior_transfers.is_empty() {
                 let rates = rates.ok_or_else(|| {
                     AccountingError::rejected(
-                        format!("the year has income or expense in other currencies than {}", chart.currency),
-                        "state the rates of its days: --rates FILE",
+                        format!("the year has income or expense in currencies other than {}", chart.currency),
+                        "provide the year's daily rates: --rates FILE",
                     )
                 })?;
                 if values.is_none() {
@@ -323,12 +324,12 @@ impl Closing {
 
 fn rejection_error(year: BusinessYear, event: &Transfer, status: CreateTransferStatus) -> AccountingError {
     let message = format!(
-        "transfer {} of the close of {year} was refused: {}",
+        "transfer {} of the year-end close for {year} was rejected: {}",
         event.id.get(),
         status.name().replace('_', " ")
     );
     let help =
-        "put right what stands in the way and close the year again: what was posted is not posted twice";
+        "fix the cause and close the year again: nothing is posted twice";
     AccountingError::rejected(message, help)
 }
 
@@ -344,13 +345,13 @@ pub fn open(books: &dyn Connection, accounts: &[Account]) -> Result<(), Accounti
         let status = outcome.status.name();
         if !["created", "exists"].contains(&status) {
             let message = format!(
-                "account {} of the general ledger cannot be opened: {}",
+                "cannot open general ledger account {}: {}",
                 account.id.get(),
                 status.replace('_', " ")
             );
             return Err(AccountingError::rejected(
                 message,
-                "ids whose upper half is all ones are for the bank's own accounts",
+                "ids whose upper half is all ones are reserved for the bank's own accounts",
             ));
         }
     }
@@ -390,7 +391,7 @@ fn transfer(
 
 fn overflow_error() -> AccountingError {
     AccountingError::rejected(
-        "a balance is too large for an amount",
-        "`fen verify` tells whether the books are sound",
+        "a balance exceeds the maximum amount",
+        "run `fen verify` to check the ledger's integrity",
     )
 }

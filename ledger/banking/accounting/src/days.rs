@@ -25,8 +25,8 @@ pub fn today(books: &dyn Connection) -> Result<Option<Day>, AccountingError> {
 pub fn ensure_closed(books: &dyn Connection, day: Day) -> Result<(), AccountingError> {
     let Some(today) = today(books)? else {
         return Err(AccountingError::rejected(
-            "the books have no business date yet: no day has been closed",
-            format!("`fen day-end run --through {day}` closes it, and all before it"),
+            "the ledger has no business date yet: no day has been closed",
+            format!("`fen day-end run --through {day}` closes this day and all earlier days"),
         ));
     };
     if day < today {
@@ -43,8 +43,8 @@ pub fn ensure_closed(books: &dyn Connection, day: Day) -> Result<(), AccountingE
 pub fn ensure_not_future(books: &dyn Connection, day: Day) -> Result<(), AccountingError> {
     match today(books)? {
         Some(today) if day > today => Err(AccountingError::rejected(
-            format!("{day} is still to come: the business date is {today}"),
-            format!("state a day up to {today}"),
+            format!("{day} is in the future: the business date is {today}"),
+            format!("specify a date no later than {today}"),
         )),
         Some(_) | None => Ok(()),
     }

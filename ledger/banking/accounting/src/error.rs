@@ -18,7 +18,7 @@ pub enum AccountingError {
         help: String,
     },
     /// Required parts of the history cannot be read.
-    #[error("history is damaged: {0}")]
+    #[error("history is corrupt: {0}")]
     Corrupt(String),
 }
 
@@ -32,7 +32,7 @@ impl AccountingError {
     pub fn help(&self) -> Option<&str> {
         match self {
             Self::Rejected { help, .. } => Some(help),
-            Self::Corrupt(_) => Some("`fen verify` tells what is wrong"),
+            Self::Corrupt(_) => Some("run `fen verify` for details"),
             Self::Books(_) => None,
         }
     }

@@ -139,7 +139,7 @@ pub struct PositionRevaluation {
 
 fn to_amount(amount: fen_ledger::Total) -> Result<u128, AccountingError> {
     amount.get().ok_or_else(|| {
-        AccountingError::rejected("a position is too large for an amount", "`fen verify` checks the books")
+        AccountingError::rejected("a position exceeds the maximum amount", "run `fen verify` to check the ledger")
     })
 }
 
@@ -238,8 +238,8 @@ pub fn revalue(
     for outcome in books.create_transfers(&entries)? {
         if ![CreateTransferStatus::Created, CreateTransferStatus::Exists].contains(&outcome.status) {
             return Err(AccountingError::rejected(
-                format!("an entry was refused: {}", outcome.status.name().replace('_', " ")),
-                "put right what stands in the way and revalue again: what was posted is not posted twice",
+                format!("an entry was rejected: {}", outcome.status.name().replace('_', " ")),
+                "fix the cause and revalue again: nothing is posted twice",
             ));
         }
     }
@@ -303,20 +303,20 @@ impl ExchangeOrder {
         if from == to {
             return Err(AccountingError::rejected(
                 "both accounts are in the same currency",
-                "`fen pay` pays within one",
+                "use `fen pay` for payments in one currency",
             ));
         }
         let received = rates.exchanged(self.amount, (from, to), self.margin_ppm.min(PARTS), day)?;
         if received == 0 {
-            let message = "nothing would be received for so little";
-            return Err(AccountingError::rejected(message, "state a larger amount, or look at its rate"));
+            let message = "the amount is too small: nothing would be received";
+            return Err(AccountingError::rejected(message, "specify a larger amount, or check the rate"));
         }
         let paid_value = rates.value(from, self.amount, day)?;
         let value = rates.value(to, received, day)?;
         let margin = paid_value.checked_sub(value).ok_or_else(|| {
             AccountingError::rejected(
-                "more would be received than is paid",
-                "look at the rates of both currencies",
+                "the value received would exceed the value paid",
+                "check the rates of both currencies",
             )
         })?;
         let mut exchange = Exchange { received, margin, open: Vec::new(), legs: Vec::new() };
@@ -384,16 +384,17 @@ impl Exchange {
         let cause = statuses.iter().find(|status| **status != CreateTransferStatus::LinkedEventFailed);
         let name = cause.map_or("linked_event_failed", |status| status.name());
         let help = match name {
-            "exceeds_credits" => "the paying account has not so much: `fen account` shows what it has",
+            "exceeds_credits" => "the paying account has insufficient funds: `fen account` shows its balance",
             "linked_events_cross_shards" => {
-                "the accounts are of two customers on different shards: exchange into an account of the payer's own, then pay from it"
+                "the accounts belong to two customers on different shards: exchange into one of the \
+                 payer's own accounts, then pay from that account"
             }
             "exists_with_different_amount" => {
-                "this id was used for another exchange, or at other rates: leave out --id"
+                "this id was used for another exchange, or at different rates: omit --id"
             }
             _ => "nothing was exchanged",
         };
-        Err(AccountingError::rejected(format!("refused: {}", name.replace('_', " ")), help))
+        Err(AccountingError::rejected(format!("rejected: {}", name.replace('_', " ")), help))
     }
 }
 

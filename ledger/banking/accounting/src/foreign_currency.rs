@@ -178,8 +178,8 @@ pub(crate) fn value(
     let (side, amount) = sum.net();
     let amount = amount.get().ok_or_else(|| {
         AccountingError::rejected(
-            "a sum is too large for an amount",
-            "`fen verify` tells whether the books are sound",
+            "a total is too large to represent as an amount",
+            "run `fen verify` to check the integrity of the ledger",
         )
     })?;
     let day = rates.first_rate_date(ledger).map_or(day, |first| first.max(day));

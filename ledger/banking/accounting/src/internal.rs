@@ -114,10 +114,10 @@ pub fn name(id: AccountId) -> Option<String> {
     match lower >> 8 & 0xf {
         purpose::POSITION => Some(format!("position in {}", currency())),
         purpose::EQUIVALENT => Some(format!("cost of the position in {}", currency())),
-        purpose::REVALUATION => Some("result of revaluations".to_owned()),
-        purpose::MARGIN => Some("margin on exchange".to_owned()),
+        purpose::REVALUATION => Some("revaluation gains and losses".to_owned()),
+        purpose::MARGIN => Some("exchange margin".to_owned()),
         purpose::RETAINED => Some("retained earnings".to_owned()),
-        purpose::CLOSING => Some("taken by a year's close".to_owned()),
+        purpose::CLOSING => Some("year-end closing account".to_owned()),
         _ => None,
     }
 }
@@ -125,7 +125,7 @@ pub fn name(id: AccountId) -> Option<String> {
 /// Returns the purpose of an internal general ledger transfer, or `None` for any other code.
 pub const fn transfer_name(code: u16) -> Option<&'static str> {
     match code {
-        CLOSING => Some("close of a year"),
+        CLOSING => Some("year-end close"),
         REVALUED => Some("revaluation"),
         EXCHANGED => Some("exchange"),
         LATE_ENTRY_CODE => Some("late entry"),
@@ -182,12 +182,12 @@ mod tests {
         assert_eq!(ids.len(), all.len());
         for account in &all {
             assert!(!clearing::is_clearing(account.id));
-            assert!(account.id.get() & 0xff > 0x80, "no role of a control account");
+            assert!(account.id.get() & 0xff > 0x80, "the last byte must not be a control account role");
         }
         assert_eq!(all.map(|account| offset_control_account(&account).is_some()), [false, false, false, false, false, true]);
         assert_eq!(offset_control_account(&closing), Some((control.id, 9_004)));
         assert!(is_control(&control) && !is_control(&closing) && !is_control(&position(840)));
-        assert_eq!(position(840).id.get(), ONES << 64 | 0x0034_81fe, "ids are fixed for ever");
+        assert_eq!(position(840).id.get(), ONES << 64 | 0x0034_81fe, "ids must never change");
         let names = all.map(|account| name(account.id).unwrap());
         assert_eq!(names[..2], ["position in USD", "cost of the position in USD"]);
         assert_eq!(names[2..5], ["result of revaluations", "margin on exchange", "retained earnings"]);

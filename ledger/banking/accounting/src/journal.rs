@@ -169,7 +169,7 @@ fn movements(
     let before = day.plus_days(-1).map(|before| balances(date(before))).transpose()?.unwrap_or_default();
     for (key, earlier) in before {
         let sum = movements.entry(key).or_default();
-        *sum = sum.since(&earlier).ok_or_else(|| mismatch_error(key, "the trial balance fell within the day"))?;
+        *sum = sum.since(&earlier).ok_or_else(|| mismatch_error(key, "the trial balance totals decreased during the day"))?;
     }
     Ok(movements)
 }
@@ -181,7 +181,7 @@ fn mismatch_error((ledger, code): (u32, u16), detail: &str) -> AccountingError {
         format!(
             "the journal and the trial balance do not agree: {currency}, accounts with code {code}: {detail}"
         ),
-        "`fen verify` adds everything up again and names what is wrong",
+        "run `fen verify` to recalculate all totals and locate the discrepancy",
     )
 }
 
@@ -202,7 +202,7 @@ impl JournalTally {
         }
         for (id, account) in unseen.iter().zip(books.accounts(unseen.clone())?) {
             let account = account.ok_or_else(|| {
-                AccountingError::Corrupt(format!("account {} has entries and cannot be found", id.get()))
+                AccountingError::Corrupt(format!("account {} has entries but cannot be found", id.get()))
             })?;
             let chart_index = chart_index(chart, BalanceSource::of(&account))?;
             self.accounts.insert(*id, JournalAccount { code: account.code.get(), chart_index });

@@ -60,14 +60,15 @@ impl fmt::Display for Omission {
             }
             Self::Rates { ledgers } => {
                 let names: Vec<String> = ledgers.iter().map(|ledger| shown::currency(*ledger)).collect();
-                write!(f, "whether positions in {} were revalued: state --rates to see it", names.join(", "))
+                write!(f, "whether positions in {} were revalued: pass --rates to check", names.join(", "))
             }
             Self::Difference { account, ledger, side, amount } => {
                 let side = if *side == PostingSide::Debit { "debit" } else { "credit" };
                 let (currency, amount) = (shown::currency(*ledger), shown::unsigned_money(*ledger, *amount));
                 write!(
                     f,
-                    "{account} stands at {amount} {currency} on the {side} side: an entry may be missing"
+                    "{account} has a balance of {amount} {currency} on the {side} side: an entry may \
+                     be missing"
                 )
             }
         }

@@ -101,7 +101,7 @@ impl Rates {
         }
         let [Some(_), Some(_), _, _] = column_indexes else {
             return Err(single_error(
-                "rates are a table with the columns currency and rate; per and date may stand beside".into(),
+                "a rates table needs the columns currency and rate; per and date are optional".into(),
             ));
         };
         // If no rate reveals the decimal separator, assume a comma in a semicolon-delimited file.
@@ -116,7 +116,8 @@ impl Rates {
             let may_be_units = |(column, _): &&(usize, String)| QUOTATION_UNITS.contains(&row.cell(*column));
             if let Some((column, name)) = unknown.iter().find(may_be_units) {
                 errors.push(format!(
-                    "line {}: the column '{name}' has {}: if the rate is for so many units, call it `per`; else take it out",
+                    "line {}: the column '{name}' has {}: if this is the number of units the rate is \
+                     for, rename the column to `per`; otherwise remove it",
                     row.line(),
                     row.cell(*column)
                 ));
@@ -132,7 +133,7 @@ impl Rates {
             if previous != rate {
                 let day = rate.on.map_or_else(String::new, |day| format!(" on {day}"));
                 errors.push(format!(
-                    "line {}: {} has another rate{day} on line {line}: leave the one that counts",
+                    "line {}: {} has another rate{day} on line {line}: keep only the correct one",
                     row.line(),
                     rate.currency
                 ));
@@ -178,7 +179,7 @@ impl Rates {
             let name = Currency::from_number(ledger)
                 .map_or_else(|| format!("ledger {ledger}"), |currency| currency.code().to_owned());
             AccountingError::rejected(
-                format!("there is no rate of {name} for {day}"),
+                format!("no exchange rate for {name} on {day}"),
                 "add a row with the currency, its rate, and the date if the file has dates",
             )
         })
@@ -231,7 +232,7 @@ impl Rate {
 }
 
 fn too_large() -> AccountingError {
-    AccountingError::rejected("an amount is too large to be converted", "look at its rate: is `per` missing?")
+    AccountingError::rejected("an amount is too large to be converted", "check its rate: `per` may be missing")
 }
 
 /// Finds a `per` column under an alternative name. The column must contain only integers.
@@ -263,13 +264,13 @@ fn detect_separators(bytes: &[u8], form: &TableConfig, column: Option<usize>) ->
 fn rate(row: TableRow<'_>, column_indexes: [Option<usize>; 4], separators: Separators) -> Result<Rate, String> {
     let [currency, cost, per, date] = column_indexes.map(|index| index.map_or("", |index| row.cell(index).trim()));
     let currency = Currency::from_code(&folded(currency).to_uppercase())
-        .ok_or_else(|| format!("'{currency}' is no ISO 4217 code such as USD"))?;
+        .ok_or_else(|| format!("'{currency}' is not an ISO 4217 code such as USD"))?;
     let form = AmountFormat { decimal: Some(separators.decimal), ..AmountFormat::of(DECIMALS) };
     let cost = form.read(cost).map_err(|error| format!("{error}; {}", error.help()))?;
-    let cost = u128::try_from(cost).ok().filter(|cost| *cost > 0).ok_or("a rate is above nothing")?;
+    let cost = u128::try_from(cost).ok().filter(|cost| *cost > 0).ok_or("a rate must be greater than zero")?;
     let digits = plain_number(per).map_or(per.into(), |(digits, _)| digits);
     let per = if per.is_empty() { Some(1) } else { digits.parse().ok().filter(|per| *per > 0) };
-    let per = per.ok_or("`per` is a whole number of units, such as 100")?;
+    let per = per.ok_or("`per` must be a whole number of units, such as 100")?;
     let on = if date.is_empty() {
         None
     } else {
@@ -295,7 +296,7 @@ mod tests {
         let rates = Rates::parse(base_currency, FILE.as_bytes()).unwrap();
         let [thirtieth, last] = ["2026-12-30", "2027-01-02"].map(day);
         assert_eq!(rates.value(840, 10_000, thirtieth).unwrap(), 71_054);
-        assert_eq!(rates.value(840, 10_000, last).unwrap(), 72_000, "the last rate counts on");
+        assert_eq!(rates.value(840, 10_000, last).unwrap(), 72_000, "the latest rate still applies");
         // 1,000 yen cost 47.125 yuan, exactly halfway between two fen, so it rounds to even.
         assert_eq!(rates.value(392, 1_000, last).unwrap(), 4_712);
         assert_eq!(rates.value(156, 5, last).unwrap(), 5);
@@ -335,6 +336,6 @@ mod tests {
         let errors = Rates::parse(base_currency, b"currency,rate\nUSD,7.1054\nUSD,7.2054\n").unwrap_err();
         assert_eq!(errors, ["line 3: USD has another rate on line 2: leave the one that counts"]);
         let twice = "currency,rate,date\nUSD,7.1,2026-12-30\nUSD,7.10,2026-12-30\nUSD,7.2,2026-12-31\n";
-        assert!(Rates::parse(base_currency, twice.as_bytes()).is_ok(), "the same one says nothing new");
+        assert!(Rates::parse(base_currency, twice.as_bytes()).is_ok(), "a duplicate of the same rate is accepted");
     }
 }

@@ -82,7 +82,7 @@ pub fn reconcile(
     tolerance_days: u16,
 ) -> Result<Reconciliation, AccountingError> {
     let empty_error =
-        || AccountingError::rejected("the statements have no entry and no balance", "fetch them again");
+        || AccountingError::rejected("the statements contain no entries and no balances", "download the statements again");
     let balances = |statement: &BankStatement| {
         [statement.opening, statement.closing].into_iter().flatten().map(|(day, _)| day)
     };
@@ -131,7 +131,7 @@ fn signed(sum: DebitsAndCredits) -> Result<i128, AccountingError> {
     let (side, amount) = sum.net();
     let amount = amount.get().and_then(|amount| i128::try_from(amount).ok());
     let amount = amount.ok_or_else(|| {
-        AccountingError::rejected("a balance is too large for an amount", "name a nostro account")
+        AccountingError::rejected("a balance is too large for an amount", "specify a nostro account")
     })?;
     Ok(if side == PostingSide::Debit { amount } else { -amount })
 }
@@ -152,7 +152,7 @@ fn entries(
     let (mut entries, mut after) = (Vec::new(), None);
     loop {
         let Some((page, next)) = books.statement(request, after)? else {
-            let message = format!("there is no account {}", account.get());
+            let message = format!("account {} does not exist", account.get());
             return Err(AccountingError::rejected(message, "`fen search accounts` lists accounts"));
         };
         if !page.faults.is_empty() {

@@ -111,12 +111,12 @@ pub fn chart_index(chart: &Chart, source: BalanceSource) -> Result<usize, Accoun
         let subject = match source {
             BalanceSource::Code(code) => format!("accounts with code {code}"),
             BalanceSource::Loans { role, .. } => {
-                format!("loans' accounts for {}", role.name().replace('_', " "))
+                format!("loan accounts for {}", role.name().replace('_', " "))
             }
         };
         AccountingError::rejected(
-            format!("{subject} have no place in the chart"),
-            "`fen gl chart FILE` with the books lists what is missing, with the lines to add",
+            format!("{subject} are not mapped in the chart"),
+            "run `fen gl chart FILE` against the ledger to list the missing mappings and the lines to add",
         )
     })
 }
@@ -152,7 +152,7 @@ pub fn income(
             let sum = movement.entry(key).or_default();
             *sum = sum.since(&earlier).ok_or_else(|| {
                 AccountingError::Corrupt(
-                    "an account had more posted on an earlier day than on a later one".into(),
+                    "an account's posted totals decreased between two dates".into(),
                 )
             })?;
         }
@@ -315,7 +315,7 @@ pub fn in_base_currency(totals: &ChartTotals, rates: &Rates, day: Day) -> Result
         let amount = amount.get().ok_or_else(|| {
             AccountingError::rejected(
                 "a sum is too large for an amount",
-                "leave out --rates: each currency is then told by itself",
+                "omit --rates to report each currency separately",
             )
         })?;
         let value = Amount::new(rates.value(*ledger, amount, day)?);

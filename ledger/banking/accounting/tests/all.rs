@@ -1,6 +1,6 @@
 //! Integration tests of the general ledger's public API.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod bank;
 mod charts;

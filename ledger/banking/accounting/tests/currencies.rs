@@ -45,7 +45,7 @@ fn a_customer_buys_and_sells_dollars() {
         order(&books, 100, (CUSTOMER, DOLLARS), 720_000).plan(&rates("7.2"), day("2026-12-01")).unwrap();
     assert_eq!((bought.received, bought.margin, bought.legs.len()), (99_500, 3_600, 3));
     assert!(bought.execute(&books).unwrap());
-    assert!(!bought.execute(&books).unwrap(), "sent again, it is done once");
+    assert!(!bought.execute(&books).unwrap(), "a retry does not post twice");
     // Dollars are exchanged for euros via yuan, and the margin is again in yuan.
     let cross_currency =
         order(&books, 101, (DOLLARS, EUROS), 50_000).plan(&rates("7.2"), day("2026-12-01")).unwrap();
@@ -83,7 +83,7 @@ fn positions_are_revalued() {
         ((PostingSide::Credit, 726_350), (PostingSide::Debit, 9_950))
     );
     assert_eq!(revalue(&books, base_currency, &revalued).unwrap(), 1);
-    assert_eq!(revalue(&books, base_currency, &revalued).unwrap(), 1, "the same entry, which exists");
+    assert_eq!(revalue(&books, base_currency, &revalued).unwrap(), 1, "a retry finds the existing entry");
     assert_eq!(balance(&books, internal::revaluation(base_currency).id), -9_950);
     let again = revaluation(&books, &chart, &rates("7.3"), day("2026-12-01")).unwrap();
     assert_eq!((again[0].entry, revalue(&books, base_currency, &again).unwrap()), (None, 0));
@@ -111,7 +111,7 @@ fn year_end_close_moves_foreign_income_to_the_position() {
     assert_eq!(balance(&books, internal::equivalent(840, base_currency).id), -71_000);
     assert_eq!(balance(&books, internal::retained(base_currency, 3201).id), 71_000);
     let again = close::plan(&books, &chart, year(2026), None).unwrap();
-    assert_eq!(again.execute(&books).unwrap(), (0, 2), "what is closed needs no rates any more");
+    assert_eq!(again.execute(&books).unwrap(), (0, 2), "a closed year no longer needs rates");
 }
 
 /// Returns rates for 1 and 31 December.
@@ -177,9 +177,9 @@ fn missed_revaluation_is_reported_and_booked_into_the_closed_year() {
         (sum.net().0, sum.net().1.get().unwrap())
     };
     assert_eq!(result("2026-01-01", "2026-12-31"), (PostingSide::Debit, 9_950 - 3_600));
-    assert_eq!(result("2027-01-01", "2027-01-11").1, 0, "the new year has none of it");
+    assert_eq!(result("2027-01-01", "2027-01-11").1, 0, "the new year is unaffected");
     let again = close::plan(&books, &chart, year(2026), Some(&rates)).unwrap();
-    assert_eq!(again.execute(&books).unwrap(), (1, 1), "closed again, it takes what is new");
+    assert_eq!(again.execute(&books).unwrap(), (1, 1), "a second close posts only the new amounts");
     assert_eq!(balance(&books, internal::retained(base_currency, 3201).id), 3_600 - 9_950);
 }
 
@@ -201,7 +201,7 @@ fn reversal_covers_all_legs_of_an_exchange() {
     assert_eq!((legs.len(), legs[0].debit_account_id), (3, AccountId::new(DOLLARS.into())));
     let again = reversal_legs(100, 1).unwrap();
     let is_same: Vec<bool> = legs.iter().zip(&again).map(|(one, other)| one.id == other.id).collect();
-    assert_eq!(is_same, [false, true, true], "what the customer gives back was refused, and used its id up");
+    assert_eq!(is_same, [false, true, true], "the customer's leg was rejected, which consumed its id");
     let outcomes = books.create_transfers(&legs).unwrap();
     assert!(outcomes.iter().all(|outcome| outcome.status.name() == "created"), "{outcomes:?}");
     for id in [

@@ -64,7 +64,7 @@ fn daily_journal_matches_trial_balance_movement() {
     assert_eq!(
         journal::day(&ledger, &chart, day("2026-12-31")).unwrap(),
         last_journal,
-        "a closed day is told alike for ever"
+        "the journal of a closed day never changes"
     );
     let error = journal::day(&ledger, &chart, day("2027-01-01")).unwrap_err();
     assert!(error.to_string().contains("2027-01-01 is not closed"), "{error}");
@@ -107,11 +107,11 @@ fn year_end_close_is_idempotent_and_preserves_income_statement() {
     // The loan keeps accruing interest, and the second year is closed separately.
     close_days(&ledger, "2027-12-31");
     assert_eq!(balance(&ledger, &chart, "2027-01-01", "3200"), (side, amount.get()));
-    assert_eq!(income(&ledger, &chart, first, last).unwrap(), before, "the closed year is told as it was");
+    assert_eq!(income(&ledger, &chart, first, last).unwrap(), before, "the closed year's income statement is unchanged");
     assert_eq!(
         balance(&ledger, &chart, "2027-01-01", "5200"),
         (PostingSide::Debit, Some(0)),
-        "salaries begin anew"
+        "salary expense restarts at zero"
     );
     let second_year_income = income(&ledger, &chart, day("2027-01-01"), day("2027-12-31")).unwrap();
     close::plan(&ledger, &chart, year(2027), None).unwrap().execute(&ledger).unwrap();

@@ -43,18 +43,18 @@ fn memory_mib() -> u64 {
 fn main() {
     let count = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(100_000_u64);
     let path_argument = std::env::args().skip(1).find(|argument| argument.contains('/')).map(PathBuf::from);
-    let dir = tempfile::tempdir().expect("a folder for the files");
+    let dir = tempfile::tempdir().expect("failed to create a temporary directory");
     let path = path_argument.unwrap_or_else(|| dir.path().join("customers"));
     let is_new = !path.exists();
     let store = CustomerStore::new(path, 0);
     let file: &dyn CustomerFile = &store;
     for first in (1..=count).step_by(1_000).take_while(|_| is_new) {
         let batch = (first..(first + BATCH_SIZE).min(count + 1)).map(|number| (number, customer(number)));
-        file.change(batch.collect()).expect("customers are entered");
+        file.change(batch.collect()).expect("failed to insert customers");
     }
     let started = Instant::now();
-    store.load_names().expect("names are read");
-    println!("{count} customers, read into memory in {:?}; {} MiB", started.elapsed(), memory_mib());
+    store.load_names().expect("failed to load the name index");
+    println!("{count} customers, loaded into memory in {:?}; {} MiB", started.elapsed(), memory_mib());
     let last = customer(count);
     for text in [
         last.get(DetailField::Name),
@@ -71,10 +71,10 @@ fn main() {
         let mut found = 0;
         for _ in 0..15 {
             let started = Instant::now();
-            found = file.find(text, 50).expect("an answer").len();
+            found = file.find(text, 50).expect("search failed").len();
             latencies.push(started.elapsed());
         }
         latencies.sort();
-        println!("{text}: {found} found in {:?}, at most {:?}", latencies[7], latencies[14]);
+        println!("{text}: {found} found, median {:?}, max {:?}", latencies[7], latencies[14]);
     }
 }

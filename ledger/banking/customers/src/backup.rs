@@ -84,7 +84,7 @@ pub fn back_up(
 ) -> Result<CustomerBackupSummary, ConnectionError> {
     if dirs.records == dirs.keys {
         return Err(ConnectionError::Config(
-            "keys lie apart from the rest: name another folder for them".to_owned(),
+            "keys must be stored separately from records: specify a different directory for them".to_owned(),
         ));
     }
     let now = Timestamp::now();
@@ -97,7 +97,7 @@ pub fn back_up(
         let mut keys = PendingBackup::create(&keys, dirs.encryption_keys.clone()).map_err(path_error(&keys))?;
         for bucket in 0..BUCKETS {
             let CustomerReply::Copied(text) = file.execute(CustomerRequest::Copy(bucket))? else {
-                return Err(ConnectionError::Unreachable("the customer file answers something else".to_owned()));
+                return Err(ConnectionError::Unreachable("unexpected response from the customer file".to_owned()));
             };
             let bytes =
                 BASE64.decode(text.as_bytes()).map_err(|error| ConnectionError::Unreachable(error.to_string()))?;
@@ -131,7 +131,7 @@ pub fn restore(from: &BackupDirs, into: &CustomerStore) -> Result<u64, Connectio
     let newest = |dir: &Path, extension: &str| {
         let latest = list_backups(dir, extension).map_err(path_error(dir))?.pop().map(|(_, path)| path);
         latest.ok_or_else(|| {
-            ConnectionError::Config(format!("{}: there is no copy of {extension} in it", dir.display()))
+            ConnectionError::Config(format!("{}: no {extension} backup in this directory", dir.display()))
         })
     };
     let (records, keys) = (newest(&from.records, ".records")?, newest(&from.keys, ".keys")?);
@@ -219,7 +219,7 @@ fn for_each_entry(
     let mut magic = [0; MAGIC.len()];
     reader.read_exact(&mut magic)?;
     if magic != *MAGIC {
-        return Err(io::Error::other("this is no copy of a customer file, or one of a newer release"));
+        return Err(io::Error::other("not a customer file backup, or written by a newer release"));
     }
     let mut header = [0; HEADER_BYTES];
     loop {
@@ -231,13 +231,13 @@ fn for_each_entry(
         let mut bytes = header.to_vec();
         reader.by_ref().take(length.into()).read_to_end(&mut bytes)?;
         let customer = SealedEntry::decode(&mut &*bytes);
-        visit(customer.ok_or_else(|| io::Error::other("it is cut off"))?)?;
+        visit(customer.ok_or_else(|| io::Error::other("the backup is truncated"))?)?;
     }
 }
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+    #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
     use super::*;
     use crate::{CustomerDetails, DetailField};
@@ -245,7 +245,7 @@ mod tests {
     fn names(store: &CustomerStore) -> Vec<Option<String>> {
         let CustomerReply::Names(names) = store.query(&CustomerRequest::Names(vec![1, 2, 3])).unwrap()
         else {
-            panic!("no names")
+            panic!("expected a Names reply")
         };
         names
     }
@@ -272,7 +272,7 @@ mod tests {
         rename(&dirs.keys, ".keys", "2020-01-01T00-00-00Z");
         customer_file.erase(2).unwrap();
         let restored = CustomerStore::new(temp_path("restored"), 0);
-        assert_eq!(restore(&dirs, &restored).unwrap(), 3, "the old copies have all of them");
+        assert_eq!(restore(&dirs, &restored).unwrap(), 3, "the old backup contains all customers");
 
         assert_eq!(back_up(customer_file, &dirs, 30).unwrap(), CustomerBackupSummary { customers: 2, expired: 1 });
         let restored = CustomerStore::new(temp_path("restored again"), 0);

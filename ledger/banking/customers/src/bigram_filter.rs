@@ -104,6 +104,6 @@ mod tests {
             }
         }
         let candidate_count = filter.candidates(&columns_of("müller")).count();
-        assert_eq!(candidate_count, 500, "others have not these bits");
+        assert_eq!(candidate_count, 500, "the other names lack these bits");
     }
 }

@@ -54,7 +54,7 @@ pub struct CustomerDetails(BTreeMap<String, String>);
 /// Omits the values, so that personal data never reaches the logs.
 impl std::fmt::Debug for CustomerDetails {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} fields of a customer", self.0.len())
+        write!(f, "{} customer fields", self.0.len())
     }
 }
 
@@ -81,7 +81,7 @@ impl CustomerDetails {
         let is_known = |name: &str| DetailField::ALL.iter().any(|field| field.name() == name);
         self.0.iter().find_map(|(name, text)| {
             if !is_known(name) {
-                return Some(format!("{name}: the customer file has no such field"));
+                return Some(format!("{name}: unknown customer field"));
             }
             (text.len() > TEXT_BYTES_MAX)
                 .then(|| format!("{name}: the text is longer than {TEXT_BYTES_MAX} bytes"))

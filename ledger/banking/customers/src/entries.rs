@@ -44,7 +44,7 @@ impl EntryStore {
             drop(write_guard);
             table = self.table.read().unwrap_or_else(PoisonError::into_inner);
         }
-        operation(table.as_ref().ok_or_else(|| io::Error::other("the customer file is not read"))?)
+        operation(table.as_ref().ok_or_else(|| io::Error::other("the customer file is not loaded"))?)
     }
 
     /// Returns the details of an entry, or `None` if it does not exist or was erased.
@@ -105,7 +105,7 @@ impl EntryStore {
                 let mut details = existing.map(SealedEntry::open).transpose()?.unwrap_or_default();
                 details.apply(&changes);
                 if number == 0 || details.get(DetailField::Name).is_empty() {
-                    let message = format!("name: customer {number} has none");
+                    let message = format!("name: customer {number} has no name");
                     return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
                 }
                 SealedEntry::seal((self.kind, number), version, key, &details)
@@ -130,7 +130,7 @@ impl EntryStore {
         // Ensure that the table is loaded.
         self.with_table(|_| Ok(()))?;
         let mut guard = self.table.write().unwrap_or_else(PoisonError::into_inner);
-        let table = guard.as_mut().ok_or_else(|| io::Error::other("the customer file is not read"))?;
+        let table = guard.as_mut().ok_or_else(|| io::Error::other("the customer file is not loaded"))?;
         let is_newer = |customer: &SealedEntry| {
             table.row_of(customer.number).is_none_or(|row| table.rows[row].1 < customer.version)
         };

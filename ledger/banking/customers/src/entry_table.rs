@@ -168,7 +168,7 @@ impl EntryTable {
         keys.read_exact_at(&mut header, 0)?;
         if header != *MAGIC {
             return Err(io::Error::other(format!(
-                "{}: this is no customer file, or one of a newer release",
+                "{}: not a customer file, or written by a newer release",
                 dir.join("keys").display()
             )));
         }
@@ -277,7 +277,7 @@ impl EntryTable {
             let handles: Vec<_> = parts.map(|part| scope.spawn(move || self.names(kind, part))).collect();
             let mut merged = NameIndex::default();
             for part in handles {
-                merged.merge(part.join().expect("reading names does not panic")?);
+                merged.merge(part.join().expect("the name indexing thread does not panic")?);
             }
             Ok(merged)
         })

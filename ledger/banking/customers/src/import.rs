@@ -238,7 +238,7 @@ impl<R: Read> CustomerImport<R> {
         }
         let present_columns = table.header().join(", ");
         let missing = |description: &str, names: &str| {
-            Err(format!("no column has {description}: name one {names}; the file has: {present_columns}"))
+            Err(format!("no column for {description}: name one {names}; the file has: {present_columns}"))
         };
         let Some(number) = number else {
             return missing("the customer's number", "'customer number' or '客户号'");
@@ -286,7 +286,7 @@ impl<R: Read> CustomerImport<R> {
                 .collect();
             if let Some((_, cell)) = cells.iter().find(|(_, cell)| is_scientific_notation(cell)) {
                 return Err(row_error(format!(
-                    "{}: '{cell}' was shortened by a spreadsheet: save the column as text",
+                    "{}: '{cell}' was truncated by a spreadsheet: save the column as text",
                     field.name()
                 )));
             }
@@ -311,7 +311,7 @@ impl<R: Read> CustomerImport<R> {
             let hash = hash.finish();
             let (previous_hash, line) = *self.names.entry(customer).or_insert((hash, row.line()));
             if previous_hash != hash {
-                return Err(row_error(format!("customer {customer} has another name on line {line}")));
+                return Err(row_error(format!("customer {customer} has a different name on line {line}")));
             }
         }
         Ok(Some(ImportedRow { line: row.line(), customer, details }))
@@ -323,7 +323,7 @@ fn error_message(error: &TableError) -> String {
         TableError::Encoding(error) => {
             let likely = error.likely;
             format!(
-                "the text is not {}; it looks like {likely}: say so by --encoding {likely}",
+                "the file is not valid {}; it looks like {likely}: use --encoding {likely}",
                 error.encoding
             )
         }
@@ -369,7 +369,9 @@ fn identity_of(cells: &[(CustomerColumn, &str)]) -> Result<String, String> {
     };
     match numbers.iter().find(is_rounded) {
         Some(number) => Err(format!(
-            "identity: '{number}' ends in zeros behind its {SPREADSHEET_PRECISION_DIGITS}th digit, as a spreadsheet rounds numbers: save the column as text, and take the numbers from their source again"
+            "identity: '{number}' ends in zeros after the {SPREADSHEET_PRECISION_DIGITS}th digit and \
+             was probably rounded by a spreadsheet: save the column as text and copy the numbers \
+             from their source again"
         )),
         None => Ok(numbers.join(", ")),
     }
@@ -385,17 +387,17 @@ fn is_identity_card(number: &str) -> bool {
 /// Parses a customer number, accepting the formats that programs and spreadsheets produce.
 fn number(cell: &str) -> Result<u64, String> {
     if is_scientific_notation(cell) {
-        return Err(format!("'{cell}' was shortened by a spreadsheet: save the column as text"));
+        return Err(format!("'{cell}' was truncated by a spreadsheet: save the column as text"));
     }
     let plain = plain_number(cell).map_or(cell.into(), |(digits, _)| digits);
     let digits = strip_leading_zeros(&plain).unwrap_or(&plain);
     let number = digits.parse().ok().filter(|number| *number > 0);
-    number.ok_or_else(|| format!("'{cell}' is no customer's number"))
+    number.ok_or_else(|| format!("'{cell}' is not a valid customer number"))
 }
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+    #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
     use super::*;
 
@@ -465,6 +467,6 @@ mod tests {
         let mut other = CustomerImport::open(&b"customer,name\n1,M\xfcller\n"[..], None).unwrap();
         let (line, message) = other.next_row().unwrap_err();
         assert!(line == 2 && message.contains("--encoding windows-1252"), "{message}");
-        assert_eq!(other.next_row(), Ok(None), "nothing comes after it");
+        assert_eq!(other.next_row(), Ok(None), "no rows follow an encoding error");
     }
 }

@@ -244,7 +244,7 @@ impl NameIndex {
         }
         thread::scope(|scope| {
             let handles: Vec<_> = (0..threads).map(|first| scope.spawn(move || scan_share(first))).collect();
-            handles.into_iter().flat_map(|rows| rows.join().expect("a search does not panic")).collect()
+            handles.into_iter().flat_map(|rows| rows.join().expect("the search thread does not panic")).collect()
         })
     }
 }

@@ -88,7 +88,7 @@ impl CustomerRequest {
             Self::Find { .. } | Self::Read(_) | Self::Erase(_) | Self::Explain { .. } | Self::Copy(_) => 0,
         };
         (count > CUSTOMERS_MAX)
-            .then(|| format!("{count} customers; the most in one call are {CUSTOMERS_MAX}"))
+            .then(|| format!("{count} customers; at most {CUSTOMERS_MAX} are allowed in one request"))
     }
 }
 
@@ -102,7 +102,7 @@ pub trait CustomerFile: Send + Sync {
 }
 
 fn response_mismatch() -> ConnectionError {
-    ConnectionError::Unreachable("the customer file answered something else than it was asked".to_owned())
+    ConnectionError::Unreachable("the customer file's response does not match the request type".to_owned())
 }
 
 impl dyn CustomerFile + '_ {

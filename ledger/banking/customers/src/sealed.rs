@@ -50,12 +50,12 @@ pub struct SealedEntry {
 /// Omits the key, so that it never appears in logs.
 impl std::fmt::Debug for SealedEntry {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{:?} {} in version {}", self.kind, self.number, self.version)
+        write!(f, "{:?} {} version {}", self.kind, self.number, self.version)
     }
 }
 
 fn rng_error<E>(_error: E) -> io::Error {
-    io::Error::other("the system has no randomness")
+    io::Error::other("the system random number generator failed")
 }
 
 /// Returns the associated data that binds an entry to its kind and number.
@@ -66,7 +66,7 @@ fn associated_data(kind: EntryKind, number: u64) -> Aad<[u8; 9]> {
 }
 
 fn cipher(key: &EntryKey) -> io::Result<LessSafeKey> {
-    let key = UnboundKey::new(&AES_256_GCM, key).map_err(|_| io::Error::other("a key cannot be used"))?;
+    let key = UnboundKey::new(&AES_256_GCM, key).map_err(|_| io::Error::other("invalid encryption key"))?;
     Ok(LessSafeKey::new(key))
 }
 
@@ -112,7 +112,7 @@ impl SealedEntry {
             return Ok(CustomerDetails::default());
         }
         let (kind, number) = (self.kind, self.number);
-        let corrupt = || io::Error::other(format!("{kind:?} {number}: what is kept of it is damaged"));
+        let corrupt = || io::Error::other(format!("{kind:?} {number}: the stored entry is corrupt"));
         let (nonce, sealed) = self.content.split_first_chunk_mut::<NONCE_LEN>().ok_or_else(corrupt)?;
         let aad = associated_data(self.kind, self.number);
         let plaintext = cipher(&self.key)?.open_in_place(Nonce::assume_unique_for_key(*nonce), aad, sealed);
@@ -148,7 +148,7 @@ impl SealedEntry {
         let mut entries = Vec::new();
         while !bytes.is_empty() {
             let next = Self::decode(&mut bytes);
-            entries.push(next.ok_or_else(|| io::Error::other("customers' details are cut off"))?);
+            entries.push(next.ok_or_else(|| io::Error::other("customer details are truncated"))?);
         }
         Ok(entries)
     }
@@ -156,7 +156,7 @@ impl SealedEntry {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+    #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
     use super::*;
     use crate::details::DetailField;
@@ -174,7 +174,7 @@ mod tests {
         for offset in 0..sealed.content.len() {
             let mut changed = sealed.clone();
             changed.content[offset] ^= 1;
-            assert!(changed.open().is_err(), "changed at {offset}");
+            assert!(changed.open().is_err(), "bit flipped at offset {offset}");
         }
         let mut bytes = Vec::new();
         sealed.encode(&mut bytes);
@@ -185,7 +185,7 @@ mod tests {
         );
         for end in 1..bytes.len() {
             let read = SealedEntry::decode_all(&bytes[..end]);
-            assert!(read.is_err() || read.unwrap().len() == 1, "cut off at {end}");
+            assert!(read.is_err() || read.unwrap().len() == 1, "truncated at {end}");
         }
     }
 }

@@ -196,7 +196,7 @@ impl CustomerFile for CustomerStore {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+    #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
     use super::*;
     use std::path::Path;
@@ -225,7 +225,7 @@ mod tests {
         let path = directory.path().join("customers");
         let store = CustomerStore::new(&path, 0);
         assert_eq!((name(&store, 7), numbers(&store, "wang")), (None, vec![]));
-        assert!(!path.exists(), "a question makes no file");
+        assert!(!path.exists(), "a query must not create files");
         for (customer, text) in [(7, "Wang Wei"), (8, "Wang Min"), (9, "Li Na")] {
             change(&store, customer, DetailField::Name, text, 1);
         }
@@ -235,7 +235,7 @@ mod tests {
         assert_eq!((numbers(&store, "wang"), numbers(&store, "13800138000")), (vec![7], vec![7]));
         let rejected = store.prepare(&CustomerRequest::Change(vec![(5, CustomerDetails::default())]), 3);
         assert!(rejected.unwrap_err().to_string().contains("customer 5 has none"));
-        assert!(!bytes(&path).windows(4).any(|window| window == b"Wang"), "no name lies there plainly");
+        assert!(!bytes(&path).windows(4).any(|window| window == b"Wang"), "names are not stored in plaintext");
 
         for store in [store, CustomerStore::new(&path, 0)] {
             assert_eq!(name(&store, 7).as_deref(), Some("Wang Wei"));
@@ -249,13 +249,13 @@ mod tests {
         assert!(store.prepare(&CustomerRequest::Erase(7), 4).is_err(), "once");
         assert_eq!((name(&store, 7), numbers(&store, "wei")), (None, vec![]));
         let remaining = bytes(&path);
-        assert!(!remaining.windows(32).any(|window| window == before.key), "the key is gone");
+        assert!(!remaining.windows(32).any(|window| window == before.key), "the key is destroyed");
         assert!(!remaining.windows(before.content.len()).any(|window| window == before.content));
-        assert_eq!(store.put(vec![before]).unwrap(), 0, "what was erased does not come back");
+        assert_eq!(store.put(vec![before]).unwrap(), 0, "an erased entry cannot be restored");
         let reopened = CustomerStore::new(&path, 0);
         assert_eq!((name(&reopened, 7), name(&reopened, 9).as_deref()), (None, Some("Li Na")));
         change(&reopened, 7, DetailField::Name, "Wang Wei", 5);
-        assert_eq!(name(&reopened, 7).as_deref(), Some("Wang Wei"), "entered anew, under a new key");
+        assert_eq!(name(&reopened, 7).as_deref(), Some("Wang Wei"), "re-created under a new key");
     }
 
     #[test]
@@ -314,7 +314,7 @@ mod tests {
             let CustomerReply::Names(texts) =
                 store.query(&CustomerRequest::Purposes(vec![8, 78, 9])).unwrap()
             else {
-                panic!("no texts")
+                panic!("expected a Names reply")
             };
             texts
         };

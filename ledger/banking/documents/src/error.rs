@@ -35,11 +35,11 @@ impl fmt::Display for DocumentError {
             Self::NotFound(message) | Self::NothingToReport(message) | Self::Settings(message) => out.write_str(message),
             Self::NoFont(character) => write!(
                 out,
-                "no font of this machine has the letter {character}: install one, such as Debian's fonts-noto-cjk, or name it in paper.toml: \
-                 font = \"/path/to/font.ttf\""
+                "no installed font has the character {character}: install one, such as Debian's \
+                 fonts-noto-cjk, or set it in paper.toml: font = \"/path/to/font.ttf\""
             ),
-            Self::Render(message) => write!(out, "the paper cannot be written: {message}"),
-            Self::Send(message) => write!(out, "the mail cannot be sent: {message}"),
+            Self::Render(message) => write!(out, "cannot render the document: {message}"),
+            Self::Send(message) => write!(out, "cannot send the mail: {message}"),
         }
     }
 }

@@ -74,8 +74,9 @@ labels! {
     mail_text: "Please find attached: {}.", "随信附上{}，请查收。";
     dear_customer: "Dear customer,", "尊敬的客户：";
     reminder_text: "{} of your loan {} is past due, the oldest part for {} days. Please pay it into your account {}, from which we collect it.", "您的贷款（编号 {1}）已逾期 {0}，最长逾期 {2} 天。请将款项存入您的账户 {3}，我们将从该账户扣收。";
-    reminder_end: "If you have paid in the meantime, this letter needs no answer. If you cannot pay now, please talk to us soon.", "如您已还款，请忽略本通知。如暂时无法还款，请尽快与我们联系。";
-    rate_text: "From {} on, the interest rate of your loan {} is {}. These are the instalments that follow from it:", "自 {} 起，您的贷款（编号 {}）执行{}。据此，后续还款计划如下：";
+    reminder_end: "If you have already paid, please disregard this letter. If you are unable to pay now, please \
+         contact us as soon as possible.", "如您已还款，请忽略本通知。如暂时无法还款，请尽快与我们联系。";
+    rate_text: "From {}, the interest rate of your loan {} is {}. The resulting instalments are as follows:", "自 {} 起，您的贷款（编号 {}）执行{}。据此，后续还款计划如下：";
     deposit_rate_text: "From {} on, your account {} earns {}.", "自 {} 起，您的账户（账号 {}）执行{}。";
     tiers: "{} from a balance of {}", "余额 {1} 起 {0}";
 }

@@ -33,7 +33,7 @@ impl DocumentSource<'_> {
     pub(crate) fn loan(&self, number: u128) -> Result<LoanWithAccount, DocumentError> {
         let name = id(number);
         let loan = self.connection.loan(number)?;
-        let loan = loan.ok_or_else(|| DocumentError::NotFound(format!("there is no loan {name}")))?;
+        let loan = loan.ok_or_else(|| DocumentError::NotFound(format!("loan {name} does not exist")))?;
         let account = AccountId::new(parse_id(&loan.account_id).unwrap_or_default());
         let ledger = self.connection.account(account)?.map_or(0, |account| account.ledger.get());
         Ok(LoanWithAccount { loan, account, ledger, name })
@@ -83,7 +83,7 @@ impl DocumentSource<'_> {
         let entry = self.loan(number)?;
         let loan = &entry.loan;
         if loan.overdue.total().0 <= 0 {
-            return Err(DocumentError::NothingToReport(format!("nothing of loan {} is past due", entry.name)));
+            return Err(DocumentError::NothingToReport(format!("loan {} is not past due", entry.name)));
         }
         let mut document = self.document_for(entry.account, texts.reminder);
         document.file_name = format!("reminder-{}-{}", entry.name, loan.as_of);

@@ -86,7 +86,7 @@ impl CustomerDocument {
     ) -> Result<(), DocumentError> {
         let mail = &settings.mail;
         let Some((program, arguments)) = mail.command.split_first().filter(|_| is_address(&mail.from)) else {
-            let hint = "paper.toml: to send mail, name the bank's address: [mail] from = \"statements@bank.example\"";
+            let hint = "paper.toml: to send mail, set the bank's address: [mail] from = \"statements@bank.example\"";
             return Err(DocumentError::Settings(hint.to_owned()));
         };
         let send_error = |cause: &dyn std::fmt::Display| DocumentError::Send(format!("{program}: {cause}"));

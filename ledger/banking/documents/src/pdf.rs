@@ -377,12 +377,12 @@ mod tests {
         let content = CustomerDocument { title: "Statement".to_owned(), table: Some(table), ..CustomerDocument::default() };
         let file = write(&content, &settings, &Fonts::new(&settings)).expect("a file");
         let again = write(&content, &settings, &Fonts::new(&settings)).expect("a file");
-        assert!(again == file, "byte by byte the same");
+        assert!(again == file, "output is byte-identical");
         let text = decompressed(&file);
         assert!(text.contains("/Count 3") && text.contains("FENPDF+NotoSans-Bold"), "{text}");
         // The glyph-to-character map, which viewers use for search.
         assert!(text.contains("> <00E4>") && !text.contains("> <0058>"), "{text}");
-        assert!(file.len() < 60_000, "only parts of the fonts: {}", file.len());
+        assert!(file.len() < 60_000, "fonts are subsetted: {}", file.len());
     }
 
     #[test]
@@ -392,6 +392,6 @@ mod tests {
         let result = write(&content, &settings, &Fonts::new(&settings));
         assert!(matches!(result, Err(DocumentError::NoFont('王'))), "{result:?}");
         let content = CustomerDocument { title: "Rent 🙂".to_owned(), ..CustomerDocument::default() };
-        assert!(write(&content, &settings, &Fonts::new(&settings)).is_ok(), "signs are left out");
+        assert!(write(&content, &settings, &Fonts::new(&settings)).is_ok(), "unsupported symbols are omitted");
     }
 }

@@ -131,7 +131,7 @@ impl PdfDocument {
         let (catalog, tree, info_ref) = (refs.next(), refs.next(), refs.next());
         let mut embedded = Vec::new();
         for (face, used) in &self.fonts {
-            let file = fonts.file(*face).ok_or_else(|| render_error("a font is gone"))?;
+            let file = fonts.file(*face).ok_or_else(|| render_error("a font is missing"))?;
             let font = refs.next();
             embed(&mut pdf, &mut refs, font, used, (&file.data[..], file.index))?;
             embedded.push((*face, font));

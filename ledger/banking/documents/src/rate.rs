@@ -21,7 +21,7 @@ impl DocumentSource<'_> {
         let entry = self.loan(number)?;
         let rate = self.format_rate(&entry.loan);
         let rate =
-            rate.ok_or_else(|| DocumentError::NothingToReport(format!("loan {} tells no rate", entry.name)))?;
+            rate.ok_or_else(|| DocumentError::NothingToReport(format!("loan {} has no stated rate", entry.name)))?;
         let from = from.or_else(|| Day::parse(&entry.loan.as_of)).unwrap_or(Day::MIN);
         let mut document = self.document_for(entry.account, texts.new_rate);
         document.file_name = format!("rate-{}-{from}", entry.name);
@@ -49,7 +49,7 @@ impl DocumentSource<'_> {
         let texts = PaperWords::of(self.language);
         let name = account_name(account);
         let no_rate =
-            || DocumentError::NothingToReport(format!("account {name} earns no interest at a rate of its own"));
+            || DocumentError::NothingToReport(format!("account {name} has no interest rate of its own"));
         let deposit = agreement::deposit(self.connection, account)?.ok_or_else(no_rate)?;
         let ledger = self.connection.account(account)?.map_or(0, |account| account.ledger.get());
         let per_year = |rate: &str| fill(texts.rate_a_year, &[&decimal(rate)]);

@@ -21,7 +21,7 @@ impl DocumentSource<'_> {
     /// Returns an error if the payment does not exist or a ledger query fails.
     pub fn receipt(&self, payment: TransferId) -> Result<CustomerDocument, DocumentError> {
         let texts = PaperWords::of(self.language);
-        let missing = || DocumentError::NotFound(format!("there is no payment {}", id(payment.get())));
+        let missing = || DocumentError::NotFound(format!("payment {} does not exist", id(payment.get())));
         let transfer = self.connection.transfer(payment)?.ok_or_else(missing)?;
         let (from, to) = (transfer.debit_account_id, transfer.credit_account_id);
         let payer = self.connection.account(from)?;

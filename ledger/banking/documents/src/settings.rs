@@ -99,6 +99,6 @@ mod tests {
             (custom.as_deref(), settings.custom_text("rate", Language::English, &[])),
             (Some("请还款 5.00。"), None)
         );
-        assert!(toml::from_str::<DocumentSettings>("bnak = 'x'").is_err(), "a misspelt key is told");
+        assert!(toml::from_str::<DocumentSettings>("bnak = 'x'").is_err(), "a misspelt key is rejected");
     }
 }

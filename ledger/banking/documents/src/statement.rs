@@ -108,7 +108,7 @@ impl DocumentSource<'_> {
             after: None,
             limit: PAGE_LINES,
         };
-        let missing = || DocumentError::NotFound(format!("there is no account {}", account_name(account)));
+        let missing = || DocumentError::NotFound(format!("account {} does not exist", account_name(account)));
         let (mut statement, mut next) = self.connection.statement(request, None)?.ok_or_else(missing)?;
         while let Some(after) = next.filter(|_| statement.lines.len() < LINES_MAX) {
             let (page, next_cursor) = self.connection.statement(request, Some(after))?.ok_or_else(missing)?;
@@ -117,7 +117,7 @@ impl DocumentSource<'_> {
             next = next_cursor;
         }
         if statement.lines.len() >= LINES_MAX {
-            let message = format!("more than {LINES_MAX} entries: ask for fewer days, or use `fen export`");
+            let message = format!("more than {LINES_MAX} entries: request a shorter period, or use `fen export`");
             return Err(DocumentError::NothingToReport(message));
         }
         for line in statement.lines.iter_mut().filter(|_| uses_calendar_days) {

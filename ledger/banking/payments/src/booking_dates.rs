@@ -39,7 +39,7 @@ impl MoveReason {
     /// Returns a human-readable description.
     pub const fn description(self) -> &'static str {
         match self {
-            Self::Past => "that day is past",
+            Self::Past => "that day is in the past",
             Self::CutOff => "the cut-off of that day has passed",
             Self::NonBusinessDay => "that day is not a business day",
         }

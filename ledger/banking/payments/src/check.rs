@@ -126,7 +126,7 @@ impl FileValidator {
         self.requests_amount_due |= item.amount == DUE;
         let sum = item.control_sum();
         let overflow =
-            || FileError::of(Reason::AmountInvalid, "", "the items come to more than can be reckoned");
+            || FileError::of(Reason::AmountInvalid, "", "the sum of the items is too large");
         self.sum = self.sum.checked_add(sum).ok_or_else(overflow)?;
         self.block_sum = self.block_sum.checked_add(sum).ok_or_else(overflow)?;
         self.minor = self.minor.checked_add(item.specified_amount()).ok_or_else(overflow)?;
@@ -168,7 +168,7 @@ impl FileValidator {
         });
         match invalid_amount {
             Some((position, id, cause)) if error.reason == Reason::ControlSumWrong => error
-                .help(format!("nothing of it was done; correct item {position} '{id}' first: {}", cause.message)),
+                .help(format!("no item was executed; correct item {position} '{id}' first: {}", cause.message)),
             Some(_) | None => error,
         }
     }
@@ -205,7 +205,7 @@ impl FileValidator {
 
 /// Converts an error from sorting the ids of a large file on disk.
 fn sort_error(error: &io::Error) -> FileError {
-    FileError::of(Reason::Narrative, "", format!("the temporary folder cannot be written: {error}"))
+    FileError::of(Reason::Narrative, "", format!("cannot write to the temporary directory: {error}"))
 }
 
 /// Checks that the declared item count and control sum match the actual values.
@@ -213,7 +213,7 @@ fn verify_totals(location: &str, items: (Option<u64>, u64), sum: (Option<Sum>, S
     if let (Some(declared), actual) = items
         && declared != actual
     {
-        let message = format!("NbOfTxs says {declared}, there are {actual}");
+        let message = format!("NbOfTxs is {declared}, but the item count is {actual}");
         return Err(FileError::of(Reason::CountWrong, location, message));
     }
     if let (Some(declared), actual) = sum
@@ -222,7 +222,7 @@ fn verify_totals(location: &str, items: (Option<u64>, u64), sum: (Option<Sum>, S
         return Err(FileError::of(
             Reason::ControlSumWrong,
             location,
-            format!("CtrlSum says {declared}, the items come to {actual}"),
+            format!("CtrlSum is {declared}, but the items sum to {actual}"),
         ));
     }
     Ok(())

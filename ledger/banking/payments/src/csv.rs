@@ -144,7 +144,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
                 item.error = Some(Box::new(error));
             }
             if is_total_label(&cells[0]) {
-                let message = "it calls itself a total: give it another id if it is a payment";
+                let message = "the row is labelled as a total: give it another id if it is a payment";
                 item.record_error(ItemError::new(Reason::Narrative, message));
             }
             if !self.is_total(&cells, &item, line)? {
@@ -169,7 +169,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
             return Ok(true);
         }
         if is_labelled_total && !amount.is_empty() {
-            let message = format!("the total says {}, the rows above come to {}", excerpt(amount), self.sum);
+            let message = format!("the total is {}, but the rows above sum to {}", excerpt(amount), self.sum);
             return Err(FileError::of(Reason::ControlSumWrong, format!("line {line}"), message));
         }
         Ok(is_labelled_total)
@@ -266,7 +266,8 @@ const COLUMN_SYNONYMS: [(&str, &[&str]); 6] = [
 ];
 
 /// The text that introduces suggested rules.
-const RULES_TEMPLATE_INTRO: &str = "rules say what every item has in common, and what the columns mean: save these lines as rules.toml, correct them, and add --rules rules.toml";
+const RULES_TEMPLATE_INTRO: &str = "rules define the values common to all items and the meaning of the columns: save these lines as \
+     rules.toml, correct them, and add --rules rules.toml";
 
 /// Builds the error for a header that cannot be mapped. It lists all missing and unknown columns and suggests
 /// initial rules.
@@ -292,7 +293,7 @@ fn unmapped_header_error(
     let mut problems = Vec::new();
     if !missing.is_empty() {
         let names: Vec<String> = missing.iter().map(|field| format!("'{field}'")).collect();
-        problems.push(format!("no column is {}", names.join(", ")));
+        problems.push(format!("no column for {}", names.join(", ")));
     }
     if !unknown.is_empty() {
         let names: Vec<String> = unknown.iter().take(10).map(|name| format!("'{}'", excerpt(name))).collect();
@@ -374,8 +375,9 @@ fn columns(header: &[String], line: u64, rules: &Rules) -> Result<[Option<usize>
             continue;
         };
         if columns[field].replace(index).is_some() {
-            return Err(line_error(format!("'{}' stands there twice", FIELDS[field]))
-                .help("leave one of the two columns out, or give it another name and list that under csv.ignore in the rules"));
+            return Err(line_error(format!("column '{}' appears twice", FIELDS[field]))
+                .help("remove one of the two columns, or rename it and list the new name under csv.ignore \
+                     in the rules"));
         }
     }
     let is_missing = |(needed, field): (usize, &&str)| {
@@ -407,5 +409,5 @@ pub(crate) fn encoding_error(error: &EncodingError) -> FileError {
         return file_error.help("save the file as UTF-8");
     }
     let label = likely.name().to_ascii_lowercase();
-    file_error.help(format!("state it in the rules: [csv] encoding = \"{label}\"; or save the file as UTF-8"))
+    file_error.help(format!("set it in the rules: [csv] encoding = \"{label}\"; or save the file as UTF-8"))
 }

@@ -133,7 +133,7 @@ impl Write for PaymentFilePart {
             None => self.stream.write(bytes),
             Some(encryptor) => match encryptor.borrow_mut().as_mut() {
                 Some(writer) => writer.write(bytes),
-                None => Err(io::Error::other("the file has ended")),
+                None => Err(io::Error::other("cannot write to a file that is already finished")),
             },
         }
     }
@@ -163,7 +163,7 @@ pub(crate) fn overwrite(path: &Path, offset: u64, size: u64) -> io::Result<()> {
     let file = File::options().read(true).write(true).open(path)?;
     if fen_encryption::chunked::is_encrypted(&file)? {
         let keys = keys(root_directory(path), false)?;
-        let keys = keys.ok_or_else(|| io::Error::other("it is encrypted, and no key is named"))?;
+        let keys = keys.ok_or_else(|| io::Error::other("the file is encrypted, but no key is configured"))?;
         return rewrite(path, keys, (offset, size));
     }
     file.write_all_at(&vec![0; usize::try_from(size).map_err(io::Error::other)?], offset)?;

@@ -87,7 +87,7 @@ pub(crate) struct Extract<'a, R> {
     file: Option<Box<dyn ItemSource + 'a>>,
 }
 
-#[allow(clippy::option_option, reason = "the outer one is 'it does not hold', the inner one what is there")]
+#[allow(clippy::option_option, reason = "the outer `None` means an invalid extract, the inner `None` means the end of the records")]
 impl<'a, R: Read> Extract<'a, R> {
     /// Creates a reader. `open` opens the original file.
     pub(crate) fn new(
@@ -182,17 +182,17 @@ mod tests {
         let expected: Vec<FileElement> = std::iter::from_fn(|| writer.next_element().unwrap()).collect();
         writer.finish().unwrap();
         assert_eq!(expected.len(), 7);
-        let never_open = || -> Result<Box<dyn ItemSource>, FileError> { panic!("a whole extract needs no file") };
+        let never_open = || -> Result<Box<dyn ItemSource>, FileError> { panic!("a complete extract must not need the original file") };
         assert_eq!(read_all(Extract::new(bytes.as_slice(), never_open)), expected);
         let headerless = &bytes[format::HEADER_BYTES..];
         assert_eq!(read_all(Extract::new(headerless, never_open)), expected);
         for end in 0..bytes.len() {
-            assert_eq!(read_all(Extract::new(&bytes[..end], reopen)), expected, "cut off at {end}");
+            assert_eq!(read_all(Extract::new(&bytes[..end], reopen)), expected, "truncated at {end}");
         }
         for offset in 0..bytes.len() {
             let mut corrupted = bytes.clone();
             corrupted[offset] ^= 0x10;
-            assert_eq!(read_all(Extract::new(corrupted.as_slice(), reopen)), expected, "broken at {offset}");
+            assert_eq!(read_all(Extract::new(corrupted.as_slice(), reopen)), expected, "corrupted at {offset}");
         }
     }
 

@@ -243,22 +243,22 @@ fn check_all_or_nothing(checked: &CheckedFile, chain_max: usize) -> Result<Accep
     if let Some((position, id, error)) = checked.listed_errors.first() {
         return rejected(
             error.reason,
-            format!("item {position} '{id}': {}, and all or none are asked for", error.message),
+            format!("item {position} '{id}': {}, and the file is all-or-nothing", error.message),
         );
     }
     if !checked.duplicates.is_empty() {
         return rejected(
             Reason::EndToEndDuplicate,
-            "an id stands there twice, and all or none are asked for".into(),
+            "an id occurs twice, and the file is all-or-nothing".into(),
         );
     }
     let [_, disbursements, repayments] = checked.action_counts;
     if disbursements + repayments > 0 {
-        let message = "all or none can be asked for of transfers, and not of loans".to_owned();
+        let message = "all-or-nothing is supported for transfers only, not for loans".to_owned();
         return rejected(Reason::OperationInvalid, message);
     }
     if !checked.is_one_day {
-        let message = "all or none are asked for of items for different days".to_owned();
+        let message = "all items of an all-or-nothing file must be for the same day".to_owned();
         return rejected(Reason::DateInvalid, message);
     }
     let is_linked = usize::try_from(checked.items).is_ok_and(|items| items <= chain_max);
@@ -460,8 +460,8 @@ impl StoredFile {
         if self.totals()? == totals(registered.items, registered.sum, registered.ledger) {
             return Ok(());
         }
-        let message = "nothing is paid: the file was entered with another number of items, sum or currency than it has; \
-                    cancel it, and submit it under another message id";
+        let message = "no payments were made: the file's item count, sum or currency differs from its registry \
+             entry; cancel it and submit it under another message id";
         Err(FileError::of(Reason::ControlSumWrong, "", message).into())
     }
 
@@ -574,7 +574,7 @@ impl StoredFile {
     /// contains the requested item.
     fn verify_and_sync_extract(&self, item: Option<&Item>) -> Result<bool, FileStoreError> {
         let path = self.directory.join("extract");
-        let corrupt_extract = || Err(FileError::format("", "the extract of the file is damaged"));
+        let corrupt_extract = || Err(FileError::format("", "the file's extract is corrupt"));
         let file = encrypted::read(&path).map_err(io_error_at(&path))?;
         let mut extract = Extract::new(BufReader::with_capacity(1 << 18, file), corrupt_extract);
         let mut is_known = item.is_none();

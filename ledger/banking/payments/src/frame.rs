@@ -117,7 +117,7 @@ impl FrameWriter<'_> {
 /// The unread bytes of a frame.
 pub(crate) struct FrameReader<'a>(pub(crate) &'a [u8]);
 
-#[allow(clippy::option_option, reason = "the outer one is 'it does not hold', the inner one what is there")]
+#[allow(clippy::option_option, reason = "the outer `None` means malformed input; the inner option is the decoded value")]
 impl<'a> FrameReader<'a> {
     pub(crate) fn record(&mut self, format: &mut Format) -> Option<Option<FileElement>> {
         Some(Some(match self.byte()? {

@@ -316,7 +316,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
 }
 
 fn unexpected_response() -> LedgerError {
-    LedgerError::Other("the books answered something else than they were asked".to_owned())
+    LedgerError::Other("the ledger's response does not match the request".to_owned())
 }
 
 fn timestamps(found: &[Option<Transfer>]) -> Vec<Option<Timestamp>> {

@@ -47,7 +47,7 @@ fn figure<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, 
             Ok(Some(number.to_string()))
         }
         Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
-            Err(serde::de::Error::custom("write figures as texts: \"350.00\""))
+            Err(serde::de::Error::custom("write numbers as strings: \"350.00\""))
         }
     }
 }
@@ -152,7 +152,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         for (name, value) in fields {
             let field = rows::field(&name).ok_or_else(|| {
                 format_error(format!(
-                    "'{}' is not a field; fields are {}",
+                    "unknown field '{}'; valid fields are {}",
                     crate::values::excerpt(&name),
                     FIELDS.join(", ")
                 ))
@@ -163,12 +163,13 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
                 Value::Number(line_number) if is_exact(&line_number.to_string()) => pad_decimals(line_number.to_string()),
                 Value::Null => String::new(),
                 Value::Bool(_) | Value::Number(_) | Value::Array(_) | Value::Object(_) => {
-                    return Err(format_error(format!("'{name}' must be a text or a whole number"))
-                        .help("write amounts and rates as texts, so that no reader on the way rounds them"));
+                    return Err(format_error(format!("'{name}' must be a string or an integer"))
+                        .help("write amounts and rates as strings, so that no JSON parser along the way \
+                             rounds them"));
                 }
             };
             if texts[field].replace(text).is_some() {
-                return Err(format_error(format!("'{name}' stands there twice")));
+                return Err(format_error(format!("duplicate field '{name}'")));
             }
         }
         let mut row = self.defaults;
@@ -193,7 +194,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
         let header: HeaderLine = self.parse()?;
         let id = header.message_id.unwrap_or_default();
         if id.is_empty() || id.chars().count() > 35 || id.contains(char::is_control) {
-            return Err(format_error("'message_id' must have 1 to 35 letters, all of them seen".to_owned()));
+            return Err(format_error("'message_id' must be 1 to 35 printable characters".to_owned()));
         }
         let sum = match header.sum {
             None => None,
@@ -205,7 +206,7 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
             let digits = text.trim();
             let items = digits.strip_suffix(".0").unwrap_or(digits).parse();
             items.map_err(|_| {
-                format_error(format!("'items': '{}' is not a number of items", crate::values::excerpt(&text)))
+                format_error(format!("'items': '{}' is not a valid item count", crate::values::excerpt(&text)))
             })
         });
         Ok(FileHeader {

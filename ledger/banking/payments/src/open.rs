@@ -41,17 +41,17 @@ pub fn open<'a>(mut file: impl Read + 'a, rules: &'a Rules) -> Result<Box<dyn It
     let mut lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     let preamble = lines.next().filter(|line| line.starts_with(['#', '/', '`']));
     if let Some(preamble) = preamble.filter(|_| lines.any(|line| line.starts_with('{'))) {
-        let message = format!("'{}' is no JSON object, as the lines below are", excerpt(preamble));
-        return Err(FileError::format("line 1", message).help("take this line away"));
+        let message = format!("'{}' is not a JSON object like the lines below it", excerpt(preamble));
+        return Err(FileError::format("line 1", message).help("remove this line"));
     }
     let input = Cursor::new(start).chain(file);
     Ok(match first {
         None => return Err(FileError::format("byte 0", "the file is empty").help("save or send it again")),
         Some('{') => Box::new(NdjsonFile::open(TextReader::new(input, rules.encoding()), rules)),
         Some('[') => {
-            let error = FileError::format("byte 0", "the file is one JSON array");
+            let error = FileError::format("byte 0", "the file is a single JSON array");
             return Err(error
-                .help("write each item as a JSON object in a line of its own, without brackets around all"));
+                .help("write each item as a JSON object on its own line, without enclosing brackets"));
         }
         Some(_) => Box::new(CsvFile::open(input, rules)?),
     })
@@ -62,7 +62,7 @@ fn unsupported_format(text: &str) -> Option<FileError> {
     let text = text.trim_start().to_ascii_lowercase();
     let html_markers = ["<html", "<table", "<!doctype html", "urn:schemas-microsoft-com:office"];
     if text.starts_with('<') && html_markers.iter().any(|marker| text.contains(marker)) {
-        let message = "this is a web page or a sheet in XML, which some programs name .xls";
+        let message = "this is a web page or an XML spreadsheet, which some programs save with the extension .xls";
         return Some(
             FileError::format("byte 0", message)
                 .help("open it in a spreadsheet program and save the sheet as CSV (UTF-8)"),
@@ -77,8 +77,8 @@ fn unsupported_format(text: &str) -> Option<FileError> {
         () => return None,
     };
     Some(
-        FileError::format("byte 0", format!("this is a {name}, which is not read here"))
-            .help("have the program write pain.001 (credit transfers), pain.008 (direct debits) or CSV"),
+        FileError::format("byte 0", format!("this is a {name}, which is not supported"))
+            .help("export pain.001 (credit transfers), pain.008 (direct debits) or CSV instead"),
     )
 }
 
@@ -89,7 +89,7 @@ fn declared_encoding(text: &str) -> Result<Option<TextEncoding>, FileError> {
     let label = rest.trim_start_matches([' ', '=']).split(['"', '\'']).nth(1).unwrap_or_default();
     match TextEncoding::from_label(label) {
         Some(encoding) => Ok(Some(encoding).filter(|encoding| *encoding != TextEncoding::UTF_8)),
-        None => Err(FileError::format("line 1", format!("no encoding is called '{}'", excerpt(label)))
+        None => Err(FileError::format("line 1", format!("unknown encoding '{}'", excerpt(label)))
             .help("save the file as UTF-8")),
     }
 }

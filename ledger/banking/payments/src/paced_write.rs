@@ -40,7 +40,7 @@ impl PacedWriter {
             }
             let sent = self.worker.as_ref().map(|(sender, _)| sender.send((offset, chunk.to_vec())));
             if !matches!(sent, Some(Ok(()))) {
-                return self.finish().and(Err(io::Error::other("a write was broken off")));
+                return self.finish().and(Err(io::Error::other("a write was aborted")));
             }
             offset += u64::try_from(chunk.len()).unwrap_or(0);
         }
@@ -51,7 +51,7 @@ impl PacedWriter {
     pub(crate) fn finish(&mut self) -> io::Result<()> {
         let Some((sender, thread)) = self.worker.take() else { return self.file.sync_data() };
         drop(sender);
-        thread.join().map_err(|_panic| io::Error::other("a write was broken off"))?
+        thread.join().map_err(|_panic| io::Error::other("a write was aborted"))?
     }
 }
 

@@ -38,7 +38,7 @@ impl<R: Read> Read for TokenLimiter<R> {
         if token_bytes > self.bytes_max {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidData,
-                format!("one tag, text or row is longer than {} bytes", self.bytes_max),
+                format!("a tag, text or row is longer than {} bytes", self.bytes_max),
             ));
         }
         let size = self.reader.read(buffer)?;

@@ -237,7 +237,7 @@ mod tests {
         assert_eq!(
             (other[0].hash, other[0].amount),
             (clean[0].hash, 501),
-            "a corrected amount is seen beside the first"
+            "a corrected amount has the same hash as the original"
         );
     }
 }

@@ -188,7 +188,7 @@ impl Preview {
                     }
                     _ if self.disbursed.contains(&item.loan_id) => item.debit,
                     _ => {
-                        let message = format!("there is no loan {}", format_id(item.loan_id));
+                        let message = format!("loan {} does not exist", format_id(item.loan_id));
                         return Err(ItemError::new(Reason::LoanUnknown, message));
                     }
                 };
@@ -212,9 +212,9 @@ impl Preview {
             return Ok(());
         }
         let message = if item.product_id == 0 {
-            "no product is named, and no loan that there is".to_owned()
+            "neither a product nor an existing loan is specified".to_owned()
         } else {
-            format!("there is no product {}", format_id(item.product_id))
+            format!("product {} does not exist", format_id(item.product_id))
         };
         Err(ItemError::new(Reason::Forbidden, message))
     }
@@ -252,7 +252,7 @@ impl Preview {
         let available = account.and_then(|account| account.debit_capacity).filter(|available| is_today && *available < amount);
         let Some(available) = available else { return Ok(()) };
         let message = format!(
-            "account {} has {} {} for it, and {} are asked for",
+            "account {} has {} {} available, but {} is required",
             format_id(id),
             money(available, item.ledger),
             currency_code(item.ledger),
@@ -268,7 +268,7 @@ impl Preview {
         if headroom.is_none() || item.on.is_some_and(|on| on > self.today) {
             return Ok(());
         }
-        let message = format!("account {} must not be credited so much", format_id(item.credit));
+        let message = format!("the credit would exceed the limit of account {}", format_id(item.credit));
         Err(ItemError::new(Reason::LimitExceeded, message))
     }
 
@@ -277,7 +277,7 @@ impl Preview {
         let reject =
             |reason, message: &str| Err(ItemError::new(reason, format!("account {} {message}", format_id(id))));
         if id == 0 {
-            return Err(ItemError::new(Reason::AccountIncorrect, "no account is named"));
+            return Err(ItemError::new(Reason::AccountIncorrect, "no account is specified"));
         }
         let Some(Some(account)) = self.accounts.get(&id) else {
             return if may_open { Ok(None) } else { reject(Reason::AccountIncorrect, "does not exist") };
@@ -286,7 +286,7 @@ impl Preview {
             return reject(Reason::AccountClosed, "is closed");
         }
         if account.ledger != item.ledger {
-            let message = format!("is kept in {}", currency_code(account.ledger));
+            let message = format!("is denominated in {}", currency_code(account.ledger));
             return reject(Reason::CurrencyNotAllowed, &message);
         }
         Ok(Some(*account))

@@ -659,7 +659,7 @@ mod tests {
         );
         assert_eq!(confidence_of(Some(tuesday), monday, Some(monday), true), Some(MatchConfidence::IfSameList));
         assert_eq!(confidence_of(None, tuesday, None, false), Some(MatchConfidence::IfSameList));
-        assert_eq!(confidence_of(Some(next_week), monday, Some(monday), true), None, "wages of a week");
+        assert_eq!(confidence_of(Some(next_week), monday, Some(monday), true), None, "weekly wages");
     }
 
     #[test]

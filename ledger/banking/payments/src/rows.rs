@@ -35,21 +35,21 @@ pub(crate) fn item(row: &FieldRow<'_>, rules: &Rules, separators: AmountSeparato
         ..Item::default()
     };
     if id.is_empty() || truncate_id(id).len() < id.len() {
-        item.record_error(ItemError::new(Reason::FormatInvalid, "the id has no letters, or more than 35"));
+        item.record_error(ItemError::new(Reason::FormatInvalid, "id must be 1 to 35 characters"));
     }
     if id.contains(char::is_control) {
-        let message = format!("the id '{}' has a sign in it that is not seen: type it again", excerpt(id));
+        let message = format!("id '{}' contains an invisible character: retype it", excerpt(id));
         item.record_error(ItemError::new(Reason::FormatInvalid, message));
     }
     if is_scientific_notation(id) {
-        let message = format!("the id '{}' {TRUNCATED_HINT}", excerpt(id));
+        let message = format!("id '{}' {TRUNCATED_HINT}", excerpt(id));
         item.record_error(ItemError::new(Reason::FormatInvalid, message));
     }
     match Operation::from_name(&folded(act)) {
         Some(act) => item.operation = act,
         None => item.record_error(ItemError::new(
             Reason::OperationInvalid,
-            format!("'{}' is none of transfer, disburse, repay", excerpt(act)),
+            format!("'{}' is not one of transfer, disburse, repay", excerpt(act)),
         )),
     }
     for (name, target, message) in [
@@ -64,7 +64,7 @@ pub(crate) fn item(row: &FieldRow<'_>, rules: &Rules, separators: AmountSeparato
         if let Some(id) = parse_id(name, rules) {
             *target = id;
         } else {
-            let message = format!("'{}' is not an id of any {message}{}", excerpt(name), spreadsheet_hint(name));
+            let message = format!("'{}' is not a valid {message} id{}", excerpt(name), spreadsheet_hint(name));
             item.error.get_or_insert_with(|| Box::new(ItemError::new(Reason::AccountIncorrect, message)));
         }
     }
@@ -117,7 +117,8 @@ fn number(name: &str) -> Option<u128> {
 }
 
 /// The message for a number that a spreadsheet has truncated.
-const TRUNCATED_HINT: &str = "was shortened by a spreadsheet: format the column as text there, and take the numbers from the first file again";
+const TRUNCATED_HINT: &str = "was truncated by a spreadsheet: format the column as text and copy the numbers from the original \
+     file again";
 
 /// Parses the id in a cell: a number, an IBAN, or a name in the bank's namespace.
 fn parse_id(name: &str, rules: &Rules) -> Option<u128> {
@@ -141,7 +142,8 @@ fn parse_id(name: &str, rules: &Rules) -> Option<u128> {
 fn spreadsheet_hint(name: &str) -> String {
     match plain_number(name) {
         Some((digits, _)) => format!(
-            ": it may be {digits} as a spreadsheet has written it; format the column as text or as a number without thousands"
+            ": it may be {digits} reformatted by a spreadsheet; format the column as text or as a \
+             number without thousands separators"
         ),
         None if is_scientific_notation(name) => format!(", and {TRUNCATED_HINT}"),
         None => String::new(),
@@ -225,10 +227,11 @@ fn day(text: &str, order: Option<DateOrder>) -> Result<Option<Day>, ItemError> {
     parsed.map(Some).ok_or_else(|| {
         let message = match (parse_serial_date(text), year_last, order) {
             (Some(day), ..) => {
-                format!("'{}' is a spreadsheet's number for {day}: format the column as a date", excerpt(text))
+                format!("'{}' is a spreadsheet's serial number for {day}: format the column as a date", excerpt(text))
             }
             (None, Some(year_last), None) if year_last.is_ambiguous() => format!(
-                "'{}' may begin with the day or with the month: state it in the rules, [csv] dates = \"dd/mm/yyyy\" or \"mm/dd/yyyy\"",
+                "'{}' could be day first or month first: set [csv] dates = \"dd/mm/yyyy\" or \
+                 \"mm/dd/yyyy\" in the rules",
                 excerpt(text)
             ),
             (None, Some(_), Some(order)) => {

@@ -225,16 +225,16 @@ impl Rules {
             return Err("csv: delimiter and quote must be ASCII characters".into());
         }
         if self.csv.encoding.is_some() && self.encoding().is_none() {
-            return Err("csv.encoding: no encoding that is known; utf-8, windows-1252 or gb18030 are".into());
+            return Err("csv.encoding: unknown encoding; use for example utf-8, windows-1252 or gb18030".into());
         }
         let is_decimal = |separator: char| matches!(separator, '.' | ',');
         if !self.csv.decimal.is_none_or(is_decimal)
             || (self.csv.decimal.is_some() && self.csv.decimal == self.csv.thousands)
         {
-            return Err("csv.decimal: '.' or ',', and another sign than csv.thousands".into());
+            return Err("csv.decimal: must be '.' or ',' and differ from csv.thousands".into());
         }
         if self.transfer.code == 0 || self.open.as_ref().is_some_and(|open| open.code == 0) {
-            return Err("transfer.code, open.code: no code may be 0".into());
+            return Err("transfer.code, open.code: must not be 0".into());
         }
         let is_field = |name: &String| FIELDS.contains(&name.as_str());
         if let Some(name) = self.csv.columns.keys().chain(self.every.keys()).find(|name| !is_field(name)) {
@@ -248,7 +248,7 @@ impl Rules {
                 .ok_or_else(|| format!("release.above: '{above}' is not an amount"))?;
         }
         if !(-12..=14).contains(&self.dates.zone_hours) {
-            return Err("dates.zone_hours: from -12 to 14".into());
+            return Err("dates.zone_hours: must be from -12 to 14".into());
         }
         self.zone()?;
         Ok(())
@@ -292,7 +292,7 @@ impl Rules {
             let found = AccountFlags::NAMES
                 .iter()
                 .find(|(known, flag)| known == name && !disallowed.contains(flag));
-            let (_, flag) = found.ok_or_else(|| format!("open.flags: '{name}' is not a flag here"))?;
+            let (_, flag) = found.ok_or_else(|| format!("open.flags: '{name}' is not an allowed flag"))?;
             flags = flags.with(*flag);
         }
         Ok(flags)
@@ -331,7 +331,7 @@ impl Rules {
             working_days: days("working_days", &self.dates.working_days)?,
         };
         if !holidays.rises() || WEEKDAYS.iter().all(|(day, _)| holidays.weekend.contains(day)) {
-            return Err("dates: list each day once, in order, and leave a day for business".to_owned());
+            return Err("dates: list each day once, in ascending order, and leave at least one business day per week".to_owned());
         }
         Ok(holidays)
     }
@@ -401,11 +401,11 @@ fn simplify_parse_error(error: &str) -> String {
     let (found, expected) = detail.split_once(", expected ").unwrap_or((detail, ""));
     let is_number = ["u8", "u16", "u32", "u64", "i8", "i16", "i32", "i64"].contains(&expected.trim());
     let hint = match () {
-        () if is_number && found.starts_with("string") => "a number is wanted: write it without quotes",
-        () if is_number => "a whole number is wanted",
-        () if expected.starts_with("a string") => "a text is wanted: write it in quotes",
-        () if expected.starts_with("a sequence") => "a list is wanted: write it in brackets, [\"...\"]",
-        () if expected.starts_with("a boolean") => "true or false is wanted, without quotes",
+        () if is_number && found.starts_with("string") => "expected a number: write it without quotes",
+        () if is_number => "expected an integer",
+        () if expected.starts_with("a string") => "expected a string: write it in quotes",
+        () if expected.starts_with("a sequence") => "expected a list: write it in brackets, [\"...\"]",
+        () if expected.starts_with("a boolean") => "expected true or false, without quotes",
         () => return error.to_owned(),
     };
     format!("{before}{hint}")
@@ -450,13 +450,13 @@ mod tests {
         let half_past_four = 16 * 60 + 30;
         assert_eq!(rules.earliest_business_day(thursday, (thursday, half_past_four)), thursday);
         assert_eq!(rules.earliest_business_day(thursday, (thursday, half_past_four + 1)), friday);
-        assert_eq!(rules.earliest_business_day(thursday, (friday, 60)), friday, "Thursday is not closed yet, and is over");
+        assert_eq!(rules.earliest_business_day(thursday, (friday, 60)), friday, "Thursday has ended but is not closed yet");
         assert_eq!(
             rules.earliest_business_day(friday, (thursday, half_past_four + 1)),
             friday,
             "Thursday is closed already"
         );
-        assert_eq!(rules.earliest_business_day(friday, (friday, 1_439)), day("2026-10-06"), "a weekend and a day off");
+        assert_eq!(rules.earliest_business_day(friday, (friday, 1_439)), day("2026-10-06"), "a weekend and a holiday");
         assert_eq!(rules.earliest_business_day(day("2026-10-03"), (friday, 0)), day("2026-10-06"));
         assert!(Rules::parse("[dates]\nweekend = [\"sun\"]").unwrap_err().contains("'sun'"));
     }

@@ -59,7 +59,7 @@ impl fmt::Display for RunError {
         match self {
             Self::File(error) => error.fmt(f),
             Self::Ledger(error) => error.fmt(f),
-            Self::Spool(error) => write!(f, "the outcomes cannot be kept: {error}"),
+            Self::Spool(error) => write!(f, "cannot store the outcomes: {error}"),
         }
     }
 }
@@ -411,7 +411,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         for chunk_item in &mut chunk.entries {
             let ChunkItem::Requested(sent_item) = chunk_item else { continue };
             let status = ItemStatus::Transfer(CreateTransferStatus::Created);
-            let timestamp = timestamps.next().expect("each transfer asked has its stamp");
+            let timestamp = timestamps.next().expect("every requested transfer has a timestamp");
             let outcome = Outcome { status, timestamp, moved: sent_item.item.amount };
             *chunk_item = ChunkItem::Decided(sent_item.position, sent_item.item.ledger, outcome);
         }
@@ -467,7 +467,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
                 ChunkItem::Decided(position, ledger, outcome) => (position, ledger, outcome),
                 ChunkItem::Retry(sent_item) => (sent_item.position, sent_item.item.ledger, self.collect(&sent_item)?),
                 ChunkItem::Requested(sent_item) => {
-                    let result = results.next().expect("every event of a command has its answer");
+                    let result = results.next().expect("a reply has one result per event");
                     let is_held_again =
                         self.pass == ItemPass::Void && sent_item.previous.status == ItemStatus::Open;
                     let hold = if is_held_again { held.next().map(|result| result.status) } else { None };

@@ -119,7 +119,7 @@ mod tests {
         let names = FileIds::new("party", "M");
         let ids: Vec<u128> = (0..).zip(&parsed).map(|(position, item)| names.item(item, position)).collect();
         let legacy_item = Item { end_to_end_id: "LOHN".to_owned(), ..Item::default() };
-        assert_eq!(ids[0], names.item(&legacy_item, 0), "the first is found as it was paid before");
+        assert_eq!(ids[0], names.item(&legacy_item, 0), "the first item keeps the id that earlier releases used");
         assert_ne!(ids[0], ids[1]);
         let errors: Vec<bool> = parsed.iter().map(|item| item.error.is_some()).collect();
         assert_eq!(errors, [false, false, true, false]);

@@ -118,16 +118,16 @@ fn instruction(item: &Item, recurrence: &Recurrence, rules: &Rules, today: Day) 
         return Err(error.to_string());
     }
     if item.operation == Operation::Disburse {
-        return Err("a loan is not paid out again and again: transfers and repayments may stand".to_owned());
+        return Err("a loan disbursement cannot recur: only transfers and repayments can be standing instructions".to_owned());
     }
     if rules.needs_approval(item.control_sum()) {
-        return Err("it is more than one person may pay (release.above in the rules): submit it as a payment file each \
-                    time, which a second person releases"
+        return Err("the amount exceeds the approval threshold (release.above in the rules): submit it as a \
+             payment file each time, for a second person to approve"
             .to_owned());
     }
     let first_on = item.on.or(recurrence.from).or_else(|| today.plus_days(1)).unwrap_or(today);
     if first_on < today {
-        return Err(format!("its first day, {first_on}, is past: the bank's day is {today}"));
+        return Err(format!("its first date, {first_on}, is in the past: the business date is {today}"));
     }
     let is_transfer = item.operation == Operation::Transfer;
     Ok(Instruction {

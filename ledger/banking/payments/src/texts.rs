@@ -269,7 +269,7 @@ fn first_record_offset(from: &mut impl Read) -> io::Result<u64> {
     if format::TEXTS.is_current(rest) {
         return Ok(format::HEADER_BYTES as u64);
     }
-    Err(io::Error::other("what payers wrote was written by a newer release: install that"))
+    Err(io::Error::other("the remittance texts were written by a newer release: upgrade to it"))
 }
 
 /// Fills the buffer. Returns `false` if the file ends first.
@@ -284,7 +284,7 @@ fn try_read_exact(file: &mut impl Read, buffer: &mut [u8]) -> io::Result<bool> {
 fn length(header: [u8; 8]) -> io::Result<usize> {
     let [a, b, c, d, ..] = header;
     let length = usize::try_from(u32::from_le_bytes([a, b, c, d])).unwrap_or(usize::MAX);
-    if length > RECORD_BYTES_MAX { Err(io::Error::other("a record of texts is damaged")) } else { Ok(length) }
+    if length > RECORD_BYTES_MAX { Err(io::Error::other("a remittance text record is corrupt")) } else { Ok(length) }
 }
 
 #[cfg(test)]
@@ -330,7 +330,7 @@ mod tests {
         let first = search("rent", None);
         let second = search("rent", first.next);
         assert_eq!(first.payments.len(), second.payments.len());
-        assert_eq!(second.payments[0].0, file_ids.item(&item(50), 0), "it goes on where the first page ended");
+        assert_eq!(second.payments[0].0, file_ids.item(&item(50), 0), "the second page resumes where the first ended");
         // A part collected on a later day is matched to its item by loan and date.
         let part = FileIds::derived(file_ids.item(&repayment, 0), "2026-03-04 1");
         let day = |text| fen_terms::Day::parse(text).unwrap();
@@ -341,11 +341,11 @@ mod tests {
         assert_eq!(collected(&mut store, 78, "2026-03-04"), None);
         let erased_id = file_ids.item(&item(70), 0);
         assert!(erase(directory.path(), file_ids, erased_id).unwrap());
-        assert!(erase(directory.path(), file_ids, erased_id).unwrap(), "again, for a node that was away");
+        assert!(erase(directory.path(), file_ids, erased_id).unwrap(), "erasure can be repeated for a node that was down");
         assert!(!erase(directory.path(), file_ids, 7).unwrap());
         assert_eq!(store.find(erased_id).unwrap(), None);
-        assert!(store.find(file_ids.item(&item(71), 0)).unwrap().is_some(), "its neighbour stays");
+        assert!(store.find(file_ids.item(&item(71), 0)).unwrap().is_some(), "the neighbouring record is intact");
         let bytes = std::fs::read(directory.path().join(FILE_NAMES[0])).unwrap();
-        assert!(!bytes.windows(8).any(|window| window == b"rent 70."), "nothing of it is left");
+        assert!(!bytes.windows(8).any(|window| window == b"rent 70."), "no trace of the text remains");
     }
 }

@@ -126,13 +126,13 @@ mod tests {
         let capacity = BatchLimits { transfers: 1, orders: 1, chain: 1, in_flight: 12 };
         let (mut command_count, mut throttle) = (7, Throttle::new(7));
         for _ in 0..3 {
-            assert_eq!(throttle.in_flight_max(command_count, capacity), 12, "its own commands are no one else's");
+            assert_eq!(throttle.in_flight_max(command_count, capacity), 12, "the file's own commands do not count as other traffic");
             command_count += 1;
             throttle.pause(|| command_count);
         }
         assert_eq!(throttle.in_flight_max(command_count + 1, capacity), SHARED_IN_FLIGHT_MAX);
         throttle.last_other_command = Instant::now().checked_sub(CONTENTION_WINDOW);
         throttle.pause(|| command_count + 1);
-        assert_eq!(throttle.in_flight_max(command_count + 1, capacity), 12, "nobody came since");
+        assert_eq!(throttle.in_flight_max(command_count + 1, capacity), 12, "no other traffic since then");
     }
 }

@@ -94,13 +94,13 @@ mod tests {
         let key = directory.path().join("key");
         fs::write(&key, "11".repeat(32)).unwrap();
         encrypt_all(&files, &KeySource::Key(key)).unwrap();
-        assert!(!plain.exists(), "nothing stays in the clear");
+        assert!(!plain.exists(), "no plaintext remains");
         let sealed = uploads.store(8, sent).unwrap();
         assert!(fs::read(&sealed).unwrap().starts_with(b"FENPARTS"));
         assert_eq!(read(&sealed), sent);
 
         uploads.remove_expired();
-        assert!(sealed.exists(), "somebody may still submit it");
+        assert!(sealed.exists(), "a recent upload can still be submitted");
         let long_ago = SystemTime::now() - 2 * RETENTION;
         File::options().write(true).open(&sealed).unwrap().set_modified(long_ago).unwrap();
         uploads.remove_expired();

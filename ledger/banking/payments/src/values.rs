@@ -39,7 +39,7 @@ pub fn decimal(text: &str, decimals: u8) -> Result<u128, &'static str> {
         value = value * 10 + u128::from(byte - b'0');
     }
     if extra_digits.bytes().any(|byte| byte != b'0') {
-        return Err("has more decimals than its currency; nothing is rounded");
+        return Err("has more decimal places than its currency; amounts are never rounded");
     }
     let missing = usize::from(decimals) - fraction_digits;
     Ok(value * 10_u128.pow(u32::try_from(missing).unwrap_or(0)))
@@ -135,7 +135,7 @@ impl AmountSeparators {
             Ok(minor) => Ok(minor),
             Err(_) => Err(ItemError::new(
                 Reason::AmountInvalid,
-                format!("the amount '{}' is negative; name the accounts the other way round", excerpt(text)),
+                format!("the amount '{}' is negative; swap the debit and credit accounts instead", excerpt(text)),
             )),
         }
     }
@@ -172,7 +172,7 @@ pub fn currency_code(ledger: u32) -> &'static str {
 /// Returns AM03 if the currency is unknown.
 pub(crate) fn currency(code: &str) -> Result<Currency, ItemError> {
     Currency::from_code(code).ok_or_else(|| {
-        ItemError::new(Reason::CurrencyNotAllowed, format!("'{}' is not a currency of ISO 4217", excerpt(code)))
+        ItemError::new(Reason::CurrencyNotAllowed, format!("'{}' is not an ISO 4217 currency", excerpt(code)))
     })
 }
 

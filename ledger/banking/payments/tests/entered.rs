@@ -1,6 +1,6 @@
 //! Tests that a file is paid only if it matches what was declared to the registry when it was entered.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::batches::{BatchEntry, BatchFile, BatchOrder, BatchState};
 use fen_book::{AccountId, Amount, EVENTS_MAX, LedgerCode, Timestamp};

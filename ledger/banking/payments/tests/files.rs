@@ -1,7 +1,7 @@
 //! Tests of all file formats: what is accepted, what is rejected and why, and that no input makes a parser
 //! panic.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod golden;
 
@@ -123,8 +123,8 @@ fn dates_accept_a_time_zone() {
         assert_eq!(day(text, shanghai), "2026-03-03", "{text}");
     }
     let instant = "<DtTm>2026-03-03T20:00:00+01:00</DtTm>";
-    assert_eq!(day(instant, shanghai), "2026-03-04", "in the bank's zone it is the next day");
-    assert_eq!(day(instant, ""), "2026-03-03", "the rules name no zone");
+    assert_eq!(day(instant, shanghai), "2026-03-04", "it is already the next day in the bank's time zone");
+    assert_eq!(day(instant, ""), "2026-03-03", "the rules specify no time zone");
 }
 
 #[test]

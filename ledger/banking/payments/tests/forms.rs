@@ -2,7 +2,7 @@
 //! payments as the original or a clear error. It must never yield a payment with a different amount or
 //! account.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_payments::item::{FileElement, Item};
 use fen_payments::open::open;
@@ -62,16 +62,16 @@ fn resaved_csv_parses_identically() {
             "",
         ),
         ("windows-1252", windows_1252(CSV), "[csv]\nencoding = \"windows-1252\""),
-        ("line ends", CSV.replace('\n', "\r\n").into_bytes(), ""),
-        ("old line ends", CSV.replace('\n', "\r").into_bytes(), ""),
-        ("header in capitals", format!("{upper}\n{rows}").into_bytes(), ""),
-        ("header in words", CSV.replacen("debit_account", " Debit  Account ", 1).into_bytes(), ""),
+        ("CRLF line endings", CSV.replace('\n', "\r\n").into_bytes(), ""),
+        ("CR line endings", CSV.replace('\n', "\r").into_bytes(), ""),
+        ("upper-case header", format!("{upper}\n{rows}").into_bytes(), ""),
+        ("header with spaces", CSV.replacen("debit_account", " Debit  Account ", 1).into_bytes(), ""),
         ("title", format!("Payments of December,,,,,,,\n,,,,,,,\n{CSV}").into_bytes(), ""),
         ("sep=", format!("sep=;\r\n{}", european()).into_bytes(), ""),
         ("semicolons and decimal commas", european().into_bytes(), ""),
         ("empty rows", CSV.replace("P-2", ",,,,,,,\n\n   \nP-2").into_bytes(), ""),
         ("total", format!("{CSV}Total,,,,3234.50,,,\n").into_bytes(), ""),
-        ("total of another name", format!("{CSV},,,,\"3,234.50\",,,\n").into_bytes(), ""),
+        ("unlabelled total", format!("{CSV},,,,\"3,234.50\",,,\n").into_bytes(), ""),
         ("unnamed row numbers", CSV.replace("id,", ",id,").replace("P-", "7,P-").into_bytes(), ""),
         (
             "days",
@@ -79,7 +79,7 @@ fn resaved_csv_parses_identically() {
             "",
         ),
         (
-            "decimals of whole numbers",
+            "integers with decimal places",
             CSV.replace(",1001,", ",1001.0,")
                 .replace(",1002,", ",\"1,002\",")
                 .replace("2000.00", "2000.0")
@@ -87,7 +87,7 @@ fn resaved_csv_parses_identically() {
             "",
         ),
         (
-            "currency signs",
+            "currency symbols",
             CSV.replace("1234.50", "¥1234.50").replace("transfer", "Transfer").into_bytes(),
             "",
         ),
@@ -132,7 +132,7 @@ fn resaved_ndjson_parses_identically() {
     let variants: [(&str, Vec<u8>); 8] = [
         ("mark", [b"\xef\xbb\xbf", NDJSON.as_bytes()].concat()),
         ("utf-16", utf_16(NDJSON)),
-        ("line ends", NDJSON.replace('\n', "\r\n").into_bytes()),
+        ("CRLF line endings", NDJSON.replace('\n', "\r\n").into_bytes()),
         ("empty lines", NDJSON.replace('\n', "\n  \n").into_bytes()),
         ("numbers", NDJSON.replace("\"1234.50\"", "1234.5").replace(": 1,", ": 1.0,").into_bytes()),
         ("counts", NDJSON.replace("\"items\": 2", "\"items\": \"2.0\"").into_bytes()),

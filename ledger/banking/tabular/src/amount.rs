@@ -128,28 +128,28 @@ pub enum AmountErrorKind {
     #[error("it is not a number")]
     NotANumber,
     /// Scientific notation such as `1.23E+05`: a spreadsheet has dropped digits.
-    #[error("a spreadsheet has shortened it")]
+    #[error("a spreadsheet has rounded it to scientific notation")]
     Scientific,
     /// More than one sign, or a sign in the middle.
     #[error("it has more than one sign")]
     MultipleSigns,
     /// The amount has a `CR` or `DR` marker, but markers are not enabled.
-    #[error("CR or DR stands beside it, and whether they tell the direction is not stated")]
+    #[error("it has a CR or DR marker, but markers are not enabled")]
     UnexpectedMarker,
     /// The amount specifies a different currency.
     #[error("it is in another currency")]
     OtherCurrency,
     /// A thousands separator is not followed by three digits.
-    #[error("a thousands {0} must stand before three digits")]
+    #[error("a thousands {0} must be followed by three digits")]
     Grouping(SeparatorName),
     /// The decimal separator occurs twice, or before a thousands separator.
-    #[error("it has a decimal {0} in a place where none can be")]
+    #[error("it has a misplaced decimal {0}")]
     MisplacedDecimalSeparator(SeparatorName),
     /// The separator could be either a thousands or a decimal separator.
-    #[error("the {0} may stand before thousands or before decimals")]
+    #[error("the {0} could be a thousands or a decimal separator")]
     Ambiguous(SeparatorName),
     /// The amount has non-zero digits beyond the currency's decimal places.
-    #[error("it has more decimals than its currency, and nothing is rounded")]
+    #[error("it has more decimal places than its currency, and amounts are never rounded")]
     TooManyDecimals,
     /// The amount exceeds 10^27 minor units.
     #[error("it is too large")]
@@ -162,16 +162,17 @@ impl AmountErrorKind {
         match self {
             Self::Empty | Self::NotANumber => "write a number such as 1234.50",
             Self::Scientific => "format the column as a number in the spreadsheet and save the file again",
-            Self::MultipleSigns => "write one minus, before the number",
-            Self::UnexpectedMarker => "state that CR and DR count, or take them away",
-            Self::OtherCurrency => "give each currency's rows their own ledger",
+            Self::MultipleSigns => "write a single minus sign before the number",
+            Self::UnexpectedMarker => "enable CR and DR markers, or remove them",
+            Self::OtherCurrency => "assign the rows of each currency to their own ledger",
             Self::Grouping(_) | Self::MisplacedDecimalSeparator(_) => {
-                "state the decimal and the thousands sign that the file really has"
+                "specify the decimal and thousands separators that the file actually uses"
             }
             Self::Ambiguous(_) => {
-                "state both the decimal and the thousands sign, or write the amount with as many decimals as the currency has"
+                "specify both the decimal and thousands separators, or write the amount with as many \
+                 decimal places as the currency has"
             }
-            Self::TooManyDecimals => "write the amount with as many decimals as the currency has",
+            Self::TooManyDecimals => "write the amount with as many decimal places as the currency has",
             Self::TooLarge => "check the column",
         }
     }

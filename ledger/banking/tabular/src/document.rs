@@ -27,7 +27,7 @@ pub fn read_document(reader: impl Read) -> io::Result<String> {
         // A stray invalid byte indicates corruption rather than another encoding.
         let is_corrupt = error.likely == TextEncoding::UTF_8;
         let likely =
-            if is_corrupt { "it is damaged".to_owned() } else { format!("it looks like {}", error.likely) };
+            if is_corrupt { "it is corrupt".to_owned() } else { format!("it looks like {}", error.likely) };
         let line = error.line;
         let message = format!("line {line}: the text is not UTF-8 ({likely}); save the file as UTF-8");
         io::Error::new(io::ErrorKind::InvalidData, message)
@@ -55,19 +55,19 @@ pub fn confusable_hint(text: &str, offset: usize) -> Option<String> {
     let line_start = text[..offset].rfind('\n').map_or(0, |newline| newline + 1);
     let line = text[line_start..].lines().next().unwrap_or_default();
     if line.trim_start().starts_with("```") {
-        return Some("lines with ``` stand around a text in chats and documents: take them away".to_owned());
+        return Some("lines with ``` are code fences from a chat or document: remove them".to_owned());
     }
     let (character, description) = line.chars().find_map(|character| describe_confusable(character).map(|description| (character, description)))?;
-    Some(format!("there is {description} (U+{:04X}) in this line: type it plainly", u32::from(character)))
+    Some(format!("this line contains {description} (U+{:04X}): replace it with plain ASCII", u32::from(character)))
 }
 
 /// Describes a character that is easily mistaken for another.
 fn describe_confusable(character: char) -> Option<&'static str> {
     Some(match character {
         '\u{201c}'..='\u{201f}' | '\u{2018}'..='\u{201b}' | '\u{ab}' | '\u{bb}' => "a typographic quote",
-        '\u{a0}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{205f}' => "a space that does not break",
-        '\u{3000}' | '\u{ff01}'..='\u{ff5e}' => "a full-width sign",
-        '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' => "a sign that is not seen",
+        '\u{a0}' | '\u{2000}'..='\u{200a}' | '\u{202f}' | '\u{205f}' => "a non-breaking space",
+        '\u{3000}' | '\u{ff01}'..='\u{ff5e}' => "a full-width character",
+        '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' => "an invisible character",
         '\u{2010}'..='\u{2015}' | '\u{2212}' => "a typographic dash",
         _ => return None,
     })

@@ -144,13 +144,13 @@ impl std::fmt::Display for AmbiguousColumnError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { name, found, positions } = self;
         if found.iter().any(|other| Some(other) != found.first()) {
-            return write!(f, "'{name}' may be any of {found:?}; write it exactly as the file does");
+            return write!(f, "'{name}' matches any of {found:?}; spell it exactly as in the file");
         }
         let numbers: Vec<String> = positions.iter().map(usize::to_string).collect();
         let times = if positions.len() == 2 { "twice".to_owned() } else { format!("{} times", positions.len()) };
         write!(
             f,
-            "'{name}' stands in the header {times}; say which column is meant by its number: {}",
+            "'{name}' appears in the header {times}; select the column by its number: {}",
             numbers.join(" or ")
         )
     }
@@ -355,7 +355,7 @@ impl<R: Read> Table<R> {
         let line = LineCount::at(line).advance(bytes.get(begin..quote_offset).unwrap_or_default());
         Some(TableError::Unreadable {
             line,
-            message: format!("a cell {message}: take that quote away, or double the quotes within texts"),
+            message: format!("a cell {message}: remove that quote, or double the quotes inside text"),
         })
     }
 
@@ -428,7 +428,7 @@ mod tests {
         }
     }
 
-    #[allow(clippy::unnecessary_wraps, reason = "rows come with faults between them")]
+    #[allow(clippy::unnecessary_wraps, reason = "expected rows are listed together with errors")]
     fn row(line: u64, cells: &str) -> Result<(u64, String), TableError> {
         Ok((line, cells.to_owned()))
     }

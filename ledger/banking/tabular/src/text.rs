@@ -111,7 +111,8 @@ impl NotTextError {
     /// text.
     pub fn of(bytes: &[u8]) -> Option<Self> {
         const WORKBOOK: NotTextError = NotTextError(
-            "this is a workbook of a spreadsheet program, not a text: save the sheet as CSV (UTF-8) and name that file",
+            "this is a spreadsheet workbook, not a text file: save the sheet as CSV (UTF-8) and use \
+             that file",
         );
         let has = |needle: &[u8]| memchr::memmem::find(bytes, needle).is_some();
         Some(match bytes {
@@ -119,7 +120,7 @@ impl NotTextError {
                 WORKBOOK
             }
             [0xd0, 0xcf, 0x11, 0xe0, ..] => WORKBOOK,
-            [b'P', b'K', 3, 4, ..] => Self("this is a ZIP archive: unpack it and name the file in it"),
+            [b'P', b'K', 3, 4, ..] => Self("this is a ZIP archive: unpack it and use the file inside"),
             [0x1f, 0x8b, ..] => Self("this file is compressed: unpack it with gunzip first"),
             [b'B', b'Z', b'h', b'1'..=b'9', 0x31, 0x41, 0x59, 0x26, ..] => {
                 Self("this file is compressed: unpack it with bunzip2 first")
@@ -129,10 +130,10 @@ impl NotTextError {
             }
             [0x28, 0xb5, 0x2f, 0xfd, ..] => Self("this file is compressed: unpack it with unzstd first"),
             [b'7', b'z', 0xbc, 0xaf, ..] | [b'R', b'a', b'r', b'!', 0x1a, ..] => {
-                Self("this is an archive: unpack it and name the file in it")
+                Self("this is an archive: unpack it and use the file inside")
             }
             [b'%', b'P', b'D', b'F', b'-', ..] => {
-                Self("this is a PDF: ask the bank for the same as CSV, or as camt.053 or MT940")
+                Self("this is a PDF: request the same data from the bank as CSV, camt.053 or MT940")
             }
             _ => return None,
         })
@@ -462,7 +463,7 @@ mod tests {
         struct Chunks(Vec<Vec<u8>>);
         impl Read for Chunks {
             fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-                assert!(!self.0.is_empty(), "nothing more was written yet");
+                assert!(!self.0.is_empty(), "read beyond the input written so far");
                 let chunk = self.0.remove(0);
                 buffer[..chunk.len()].copy_from_slice(&chunk);
                 Ok(chunk.len())

@@ -46,12 +46,12 @@ impl<'b> DecisionService<'b> {
     pub fn missing_field(&self, case: &Case) -> Option<(&'static str, &'static str)> {
         let recorder = self.recorder.as_ref()?;
         if case.id.is_none() {
-            return Some(("id", "is missing: it sees to it that a case is decided once"));
+            return Some(("id", "is missing: it ensures that a case is decided only once"));
         }
         // Consent withdrawals are stored on the customer's shard.
         let is_sharded = || recorder.connection.shards().is_some_and(|shards| shards > 1);
         if case.account.is_none() && !case.shared.is_empty() && is_sharded() {
-            return Some(("account", "is missing: by it the books find out whether a consent was withdrawn"));
+            return Some(("account", "is missing: the ledger needs it to check whether consent was withdrawn"));
         }
         recorder.missing_field(case)
     }

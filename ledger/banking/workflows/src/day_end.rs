@@ -97,7 +97,7 @@ fn chunk(connection: &dyn Connection, through: BusinessDate) -> Result<DayEndRep
             Err(ConnectionError::Rejected(format!("the day was not closed: {}", outcome.status.name())))
         }
         LoanReply::Orders(_) => {
-            Err(ConnectionError::Unreachable("the books answered something else than a day-end".to_owned()))
+            Err(ConnectionError::Unreachable("unexpected response from the ledger to a day-end command".to_owned()))
         }
     }
 }
@@ -165,6 +165,6 @@ mod tests {
         };
         assert_eq!(close(20_000), LoanStatus::Created);
         assert_eq!(close(20_001), LoanStatus::Created);
-        assert_eq!(close(20_001), LoanStatus::DayAlreadyClosed, "it was closed before anybody asked");
+        assert_eq!(close(20_001), LoanStatus::DayAlreadyClosed, "the day was closed before this call");
     }
 }

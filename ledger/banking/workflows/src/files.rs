@@ -368,18 +368,18 @@ impl<'b> PaymentFiles<'b> {
         let error = match &found {
             Ok(found) if found.count == 0 => return Ok(Duplicates::default()),
             Ok(found) if found.new_count == 0 => {
-                let message = "nothing of it is new: earlier files have paid all of its items";
+                let message = "the file has no new items: earlier files already paid all of them";
                 Some(
                     FileError::of(Reason::Duplicate, "", message)
-                        .help("nothing of it was done, and nothing is to do"),
+                        .help("nothing was executed, and no action is needed"),
                 )
             }
             Ok(_) if inspection.file.acceptance != Acceptance::Items => {
                 let message =
-                    "the file asks for all or none of its items, and earlier files have paid some of them";
+                    "the file is all-or-nothing, and earlier files already paid some of its items";
                 Some(
                     FileError::of(Reason::Duplicate, "group header", message)
-                        .help("send the new payments in a file of their own"),
+                        .help("send the new payments in a separate file"),
                 )
             }
             Ok(_) | Err(_) => None,
@@ -578,26 +578,26 @@ impl<'b> PaymentFiles<'b> {
 /// Rejects a loan file that would give a new ledger a first business date that looks mistyped.
 fn check_first_date(inspection: &FileInspection, today: Day) -> Result<(), FilesError> {
     let Some(message) = inspection.starts_on.and_then(|first| first_day::implausibility(first, today)) else { return Ok(()) };
-    let error = FileError::of(Reason::DateInvalid, "", message).help("look at the years of the loans' days");
+    let error = FileError::of(Reason::DateInvalid, "", message).help("check the years in the loans' dates");
     Err(FileStoreError::Rejected(error).into())
 }
 
 /// Builds the error for a file whose message id is already in use.
 fn content_mismatch(inspection: &FileInspection, known: &BatchEntry) -> FileError {
     if known.file.content == inspection.file.content {
-        let describe = |file: &BatchFile| format!("{} items over {}", file.items, format_sum(file, file.sum));
+        let describe = |file: &BatchFile| format!("{} items totalling {}", file.items, format_sum(file, file.sum));
         let (registered, found) = (describe(&known.file), describe(&inspection.file));
-        let message = format!("the file was entered with {registered}, and has {found}");
+        let message = format!("the file was registered with {registered}, but now has {found}");
         return FileError::of(Reason::ControlSumWrong, "", message)
-            .help("nothing of it is paid: cancel it, and submit it under another message id");
+            .help("none of it is paid: cancel it, and submit it under a different message id");
     }
     if known.file.content == content_of_new(inspection.file.content) {
-        let message = "of this file only those payments were taken that were new";
+        let message = "only the new payments in this file were accepted";
         return FileError::of(Reason::MessageDuplicate, "", message)
             .help("give --only-new again to go on with them; to pay the others once more, submit it under another --message-id");
     }
     let message = format!("message id '{}' was used for another file", inspection.file.message_id);
-    FileError::of(Reason::MessageDuplicate, "", message).help("give a new file a new message id")
+    FileError::of(Reason::MessageDuplicate, "", message).help("use a new message id for each new file")
 }
 
 /// Returns the current UTC time in ISO 20022 format.

@@ -48,7 +48,7 @@ pub struct InterestReport {
 #[derive(Debug, thiserror::Error)]
 pub enum InterestError {
     /// The account has never earned interest.
-    #[error("the account is no deposit")]
+    #[error("the account is not a deposit")]
     NotADeposit,
     /// The terms cannot be parsed or used for the calculation.
     #[error("{0}")]
@@ -60,11 +60,11 @@ pub enum InterestError {
 
 /// Parses a date from a response.
 fn day(text: &str) -> Result<Day, InterestError> {
-    Day::parse(text).ok_or_else(|| invalid_response(&format!("'{text}' is no day")))
+    Day::parse(text).ok_or_else(|| invalid_response(&format!("'{text}' is not a valid date")))
 }
 
 fn invalid_response(error: &dyn core::fmt::Display) -> InterestError {
-    InterestError::Terms(format!("the books' answer cannot be read: {error}"))
+    InterestError::Terms(format!("cannot parse the ledger's response: {error}"))
 }
 
 /// Returns the account's balance from its holder's point of view.
@@ -97,7 +97,7 @@ fn read(
         books.run_report(question::Deposits(vec![account]))?.pop().flatten().ok_or(InterestError::NotADeposit)?;
     let ledger = books.account(account)?.map_or(0, |account| account.ledger.get());
     let currency = Currency::from_number(ledger)
-        .ok_or_else(|| InterestError::Terms(format!("ledger {ledger} is no currency")))?;
+        .ok_or_else(|| InterestError::Terms(format!("ledger {ledger} is not a currency")))?;
     let mut terms =
         parse_terms(&view.terms.to_string(), currency).map_err(|error| invalid_response(&error.reason))?;
     if terms.term.is_none() {
@@ -233,7 +233,7 @@ fn movements(
     loop {
         let Some((page, next)) = books.statement(request, after)? else { return Err(InterestError::NotADeposit) };
         if let Some(error) = page.faults.first() {
-            return Err(InterestError::Terms(format!("history cannot be read whole: {error}")));
+            return Err(InterestError::Terms(format!("cannot read the complete history: {error}")));
         }
         let mut balance = carried_balance.unwrap_or_else(|| {
             let opening_balance = page.opening.as_ref().map_or(0, net);

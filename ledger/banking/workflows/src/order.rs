@@ -48,7 +48,7 @@ pub enum OrderError {
     #[error(transparent)]
     Books(#[from] ConnectionError),
     /// The response cannot be parsed.
-    #[error("the answer cannot be read: {0}")]
+    #[error("cannot parse the response: {0}")]
     InvalidResponse(String),
 }
 
@@ -107,7 +107,7 @@ pub fn execute_agreement_command(books: &dyn Connection, order: AgreementOrder) 
 }
 
 fn unexpected_response() -> OrderError {
-    OrderError::InvalidResponse("it is one to another order".to_owned())
+    OrderError::InvalidResponse("it belongs to a different command".to_owned())
 }
 
 fn first_outcome<S: Display>(outcomes: &[Outcome<S>]) -> Result<CommandOutcome, OrderError> {

@@ -62,7 +62,7 @@ impl PaymentOrder {
     pub fn reserve(&self, seconds: u64) -> Result<Transfer, OrderError> {
         let timeout = u32::try_from(seconds).map_err(|_| OrderError::Field {
             field: "timeout".to_owned(),
-            reason: format!("is beyond the largest, {}", u32::MAX),
+            reason: format!("exceeds the maximum of {}", u32::MAX),
         })?;
         Ok(Transfer { flags: TransferFlags::PENDING, timeout: TimeoutSeconds::new(timeout), ..self.pay() })
     }
@@ -159,20 +159,23 @@ fn try_reverse(
 /// of its id is all ones.
 fn irreversible_reason(payment: &Transfer) -> Option<&'static str> {
     if payment.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER)) {
-        return Some("this reserved money or released it: nothing was paid that could go back");
+        return Some("this transfer only reserved or released funds: there is no payment to reverse");
     }
     let is_system_generated = payment.id.get() >> 64 == u128::from(u64::MAX);
     is_system_generated.then(|| match payment.code.get() {
         DUE_CODE | RECOURSE_CODE => {
-            "this paid what was due of a receivable, which is settled: pay the sum back by a payment of its own"
+            "this transfer paid the amount due on a receivable, which is now settled: refund it with \
+             a separate payment"
         }
         INTEREST_CODE | TAX_CODE | PENALTY_CODE => {
-            "interest and its tax follow from a deposit's terms and go together: `fen deposit value` corrects them, and a payment of its own gives a sum back"
+            "interest and its tax are calculated together from the deposit's terms: correct them \
+             with `fen deposit value`, or refund an amount with a separate payment"
         }
         ACCRUED_CODE | DISCOUNT_CODE => {
-            "this is what was earned by the end of a day: it follows from terms, and each day-end brings it up to date"
+            "this is a day-end accrual: it is calculated from the terms, and each day-end updates it"
         }
-        _ => "the books posted this by themselves, as terms ask for it: a payment of its own gives a sum back",
+        _ => "the ledger posted this automatically, as the terms require: refund an amount with a \
+             separate payment",
     })
 }
 
@@ -230,7 +233,7 @@ mod tests {
             let payment = Transfer { id: TransferId::new(7), code: Code::new(code), ..Transfer::default() };
             let generated = Transfer { id: TransferId::new(u128::MAX << 64 | 7), ..payment };
             assert!(irreversible_reason(&generated).is_some(), "{code}");
-            assert_eq!(irreversible_reason(&payment), None, "{code}: a client's payment goes back whatever its code");
+            assert_eq!(irreversible_reason(&payment), None, "{code}: a client's payment is reversible regardless of its code");
         }
         for flags in [TransferFlags::PENDING, TransferFlags::VOID_PENDING_TRANSFER] {
             assert!(irreversible_reason(&Transfer { flags, ..Transfer::default() }).is_some(), "{flags:?}");

@@ -204,7 +204,7 @@ mod tests {
         assert_eq!(steps.map(|step| step_id(TransferId::new(7), step).get()), EXPECTED_IDS);
         let high_id = u128::MAX ^ 1;
         for id in steps.map(|step| step_id(TransferId::new(high_id), step).get()) {
-            assert_eq!(id >> 80, high_id >> 81, "of the transfer's own time, and none of the bank's ids");
+            assert_eq!(id >> 80, high_id >> 81, "a step id keeps the transfer's time bits and is never a bank id");
         }
     }
 

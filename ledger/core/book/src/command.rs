@@ -153,14 +153,14 @@ impl<'a> Command<'a> {
             }
             kind::BEHAVE => Command::Behave(
                 Behaviour::ref_from_bytes(body)
-                    .map_err(|_| format!("{} bytes are no version", body.len()))?,
+                    .map_err(|_| format!("{} bytes are not a valid behaviour version", body.len()))?,
             ),
             kind::CALLER => {
                 let name = core::str::from_utf8(body).ok().filter(|name| name.len() <= NAME_MAX);
-                Command::Caller(name.ok_or_else(|| format!("{} bytes are no name", body.len()))?)
+                Command::Caller(name.ok_or_else(|| format!("{} bytes are not a valid caller name", body.len()))?)
             }
             _ => {
-                return Err(format!("kind {number} with {} bytes is no command of this release", body.len()));
+                return Err(format!("kind {number} with {} bytes is not a valid command in this release", body.len()));
             }
         };
         let (count, max) = (command.event_count(), command.event_count_max());
@@ -227,7 +227,7 @@ impl<'a> Command<'a> {
 
 fn decode_events<T: FromBytes + Immutable + KnownLayout>(body: &[u8]) -> Result<&[T], String> {
     <[T]>::ref_from_bytes(body).map_err(|_| {
-        format!("{} bytes are no whole number of aligned {}-byte records", body.len(), size_of::<T>())
+        format!("{} bytes are not a whole number of aligned {}-byte records", body.len(), size_of::<T>())
     })
 }
 

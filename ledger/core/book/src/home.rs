@@ -30,7 +30,7 @@ impl Slot {
         hash = (hash ^ (hash >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
         hash = (hash ^ (hash >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
         hash ^= hash >> 31;
-        Self(u16::try_from(hash >> 52).expect("twelve bits fit sixteen"))
+        Self(u16::try_from(hash >> 52).expect("twelve bits fit in a u16"))
     }
 }
 
@@ -39,7 +39,7 @@ impl Slot {
 #[repr(C)]
 pub struct Slots([u64; 64]);
 
-const _: () = assert!(size_of::<Slots>() * 8 == 4_096, "a bit for each slot");
+const _: () = assert!(size_of::<Slots>() * 8 == 4_096, "one bit per slot");
 
 impl Slots {
     /// The empty set.
@@ -184,7 +184,7 @@ mod tests {
         }
         let mut counts = vec![0_u32; usize::from(SLOTS)];
         for customer in 1..=409_600 {
-            let Home::Slot(slot) = home(account(customer, 0)) else { panic!("a customer has a slot") };
+            let Home::Slot(slot) = home(account(customer, 0)) else { panic!("a customer account has a slot") };
             counts[usize::from(slot.number())] += 1;
         }
         assert!(counts.iter().all(|count| (50..200).contains(count)), "about 100 customers in each slot");
@@ -206,7 +206,7 @@ mod tests {
         let members: Vec<u16> = (0..SLOTS).filter(|slot| set.has(Slot(*slot))).collect();
         assert_eq!(members, [0, 63, 64, 4_095]);
         assert_eq!(set.without(&set), Slots::NONE);
-        assert!(!set.holds(AccountId::new(u128::from(u64::MAX) << 64 | 5)), "the bank's own are in no slot");
+        assert!(!set.holds(AccountId::new(u128::from(u64::MAX) << 64 | 5)), "the bank's own accounts are in no slot");
     }
 
     const FIXED: [u16; 4] = [1385, 3517, 485, 3490];

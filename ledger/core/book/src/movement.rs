@@ -103,6 +103,6 @@ mod tests {
         assert_eq!(round_trip(TransferFlags::BURNED), (50, 7));
         let expiry = Movement::of(TransferFlags::EXPIRY, amount(51), amount(51));
         let mut balances = before;
-        assert!(!expiry.post(&mut balances, AccountSide::Debit), "more than is reserved cannot be released");
+        assert!(!expiry.post(&mut balances, AccountSide::Debit), "cannot release more than is reserved");
     }
 }

@@ -107,7 +107,7 @@ impl NonMoneyRecord {
         match self.code.get() {
             LIMIT_CODE => match LimitChange::read_from_bytes(&self.body) {
                 Ok(change) => Ok(Applied::Limit(change)),
-                Err(_) => Err(format!("{} bytes are no change of a limit", self.body.len())),
+                Err(_) => Err(format!("{} bytes are not a valid limit change", self.body.len())),
             },
             FILE_CODE => BatchOrder::decode(&self.body).map(Applied::File),
             DEPOSIT_PRODUCT_CODE | AGREEMENT_CODE => {
@@ -116,7 +116,7 @@ impl NonMoneyRecord {
             CALLER_CODE | GRANTS_CODE => match core::str::from_utf8(&self.body) {
                 Ok(name) if self.code.get() == CALLER_CODE => Ok(Applied::Caller(name.to_owned())),
                 Ok(grants) => Ok(Applied::Grants(grants.to_owned())),
-                Err(_) => Err(format!("{} bytes are no text", self.body.len())),
+                Err(_) => Err(format!("{} bytes are not valid UTF-8", self.body.len())),
             },
             _ => LoanCommand::decode(&self.body).map(Applied::Loans),
         }

@@ -46,7 +46,7 @@ impl<T: Copy + Default + FromBytes + IntoBytes + Immutable + KnownLayout> Record
 /// Serializes records into a zero-padded page.
 pub fn page_bytes<T: Record>(records: &[T]) -> Vec<u8> {
     let (mut bytes, records) = (vec![0; PAGE_BYTES], records.as_bytes());
-    assert!(records.len() <= PAGE_BYTES, "a page's records fit a page");
+    assert!(records.len() <= PAGE_BYTES, "the records fit in a page");
     bytes[..records.len()].copy_from_slice(records);
     bytes
 }
@@ -78,16 +78,16 @@ pub struct PagedTable<T, const PER_PAGE: usize> {
 
 #[allow(
     clippy::unnecessary_box_returns,
-    reason = "a page is made where it stays: on the heap, never on the stack"
+    reason = "a page is allocated directly on the heap, never on the stack"
 )]
 fn empty_page<T: Record, const PER_PAGE: usize>() -> Box<Page<T, PER_PAGE>> {
-    Page::new_box_zeroed().expect("there is memory for one more page")
+    Page::new_box_zeroed().expect("allocating a page succeeds")
 }
 
 /// Returns the number of records that fit in a page.
 #[allow(
     clippy::arithmetic_side_effects,
-    reason = "evaluated by the compiler: a record of no size does not build"
+    reason = "evaluated at compile time: a zero-sized record fails to build"
 )]
 pub const fn per_page<T>() -> usize {
     PAGE_BYTES / size_of::<T>()
@@ -121,7 +121,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
     #[inline]
     #[allow(
         clippy::arithmetic_side_effects,
-        reason = "a page holds at least one record, so never a division by zero"
+        reason = "a page holds at least one record, so the divisor is never zero"
     )]
     fn locate(slot: usize) -> (usize, usize) {
         (slot / PER_PAGE, slot % PER_PAGE)
@@ -152,7 +152,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
             self.states.push(PageState::Dirty);
             self.last_saved.push(0);
         }
-        self.len = slot.checked_add(1).expect("a table fits memory");
+        self.len = slot.checked_add(1).expect("a table fits in memory");
         *self.get_mut(slot) = record;
         slot
     }
@@ -180,7 +180,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         let locate = u16::try_from(locate).expect("a page has at most 2^16 records");
         self.saved.push(SavedRecord { record, index_in_page: locate, previous });
         self.last_saved[page] =
-            u32::try_from(self.saved.len()).expect("64 records for each page are below 2^32");
+            u32::try_from(self.saved.len()).expect("64 saved records per page total less than 2^32");
     }
 
     /// Copies a page in its state at the freeze.
@@ -270,7 +270,7 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
 }
 
 #[cfg(test)]
-#[allow(clippy::arithmetic_side_effects, reason = "of small numbers that a test makes")]
+#[allow(clippy::arithmetic_side_effects, reason = "tests only use small numbers")]
 mod tests {
     use super::*;
     use proptest::collection::vec;
@@ -325,7 +325,7 @@ mod tests {
                     Step::Take(pages_max) => {
                         let was_running = table.has_frozen();
                         for copy in table.take_frozen(pages_max) {
-                            prop_assert!(!seen_pages.contains(&copy.page), "page {} came twice", copy.page);
+                            prop_assert!(!seen_pages.contains(&copy.page), "page {} was returned twice", copy.page);
                             seen_pages.push(copy.page);
                             disk.insert(copy.page, copy.bytes);
                         }

@@ -179,10 +179,10 @@ impl Pendings {
 
     /// Removes and returns the pending transfer with this id, which must be open.
     pub(crate) fn close(&mut self, id: TransferId) -> Pending {
-        let position = self.find(id).expect("only an open pending transfer is ended");
+        let position = self.find(id).expect("only an open pending transfer is closed");
         let pending = *self.table.get(position);
         let timestamp = pending.transfer.timestamp;
-        let slot = u32::try_from(position).expect("it was entered under a slot of 32 bits");
+        let slot = u32::try_from(position).expect("it was indexed under a 32-bit slot");
         self.index.remove(hash_of(id.get()), slot);
         if pending.is_recorded() {
             self.recorded.release(pending.debit, AccountSide::Debit, pending.transfer.amount);

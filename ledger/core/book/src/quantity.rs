@@ -193,7 +193,7 @@ mod tests {
         assert_eq!(
             "00000000-0000-0000-0000-0000000000ff".parse::<TransferId>().map(u128::from),
             Ok(255),
-            "a UUID is its 128 bits"
+            "a UUID parses to its 128 bits"
         );
         for text in ["", "x", "1.0", "-1", "0x", "340282366920938463463374607431768211456"] {
             assert!(text.parse::<Amount>().is_err(), "{text}");

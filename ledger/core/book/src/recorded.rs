@@ -30,7 +30,7 @@ pub(crate) struct RecordedSums {
     free: Vec<u32>,
 }
 
-const SUM_FITS: &str = "what is reserved fits the account's pending balance";
+const SUM_FITS: &str = "the reserved total fits in the account's pending balance";
 
 fn index_of(position: u32) -> usize {
     usize::try_from(position).unwrap_or(usize::MAX)
@@ -61,7 +61,7 @@ impl RecordedSums {
     pub(crate) fn add(&mut self, account: AccountSlot, side: AccountSide, amount: Amount) {
         let position = self.find(account).unwrap_or_else(|| self.insert_account(account));
         let sum = &mut self.sums[index_of(position)];
-        sum.reservations = sum.reservations.checked_add(1).expect("a shard has fewer than 2^32 of them");
+        sum.reservations = sum.reservations.checked_add(1).expect("a shard has fewer than 2^32 reservations");
         *sum.side(side) = sum.side(side).checked_add(amount).expect(SUM_FITS);
     }
 
@@ -78,7 +78,7 @@ impl RecordedSums {
 
     /// Removes a reservation that has ended and released `amount`.
     pub(crate) fn release(&mut self, account: AccountSlot, side: AccountSide, amount: Amount) {
-        let position = self.find(account).expect("what is let go was reserved");
+        let position = self.find(account).expect("a released amount must have been reserved");
         let sum = &mut self.sums[index_of(position)];
         *sum.side(side) = sum.side(side).checked_sub(amount).expect(SUM_FITS);
         sum.reservations = sum.reservations.saturating_sub(1);
@@ -124,6 +124,6 @@ mod tests {
             sums.release(account(slot), AccountSide::Debit, Amount::new(2));
             assert_eq!(sums.recorded_balances(account(slot), now), balances(0, 0));
         }
-        assert!(sums.index.len() == 1, "only what is reserved takes a row");
+        assert!(sums.index.len() == 1, "only accounts with reservations have an entry");
     }
 }

@@ -9,7 +9,7 @@ use crate::tail::Tail;
 use crate::transfer::Transfer;
 
 #[doc(hidden)]
-#[allow(missing_docs, reason = "each is the call that it names")]
+#[allow(missing_docs, reason = "each is an alias of the method that it calls")]
 impl Book {
     pub fn young(&self) -> &Tail {
         self.tail()

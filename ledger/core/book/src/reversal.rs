@@ -90,7 +90,7 @@ mod tests {
         assert_eq!(takes_back(&Transfer { user_data_128: 8, ..reversal }), None);
         assert_eq!(takes_back(&Transfer { user_data_128: 0, ..reversal }), None);
         let leg = Transfer { id: step_id(id, Step::Leg), ..reversal };
-        assert!(!is_reversal(&leg), "no money comes from clearing");
+        assert!(!is_reversal(&leg), "a leg that does not debit a clearing account is not a reversal");
     }
 
     const SECOND_ID: u128 = 0x7586_adfb_b596_5d8f_a161_a596_1c8c_4753;

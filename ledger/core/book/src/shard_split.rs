@@ -53,14 +53,14 @@ impl Book {
                 continue;
             }
             loans.register.records.get_mut(to_usize(slot)).set_moved_away(leaves);
-            let product_entry = loans.products.get_mut(&product_id).expect("a loan's product is on the shelf");
+            let product_entry = loans.products.get_mut(&product_id).expect("a loan's product must be in the catalog");
             let zero = Unbilled::default();
             let (before, after) = if leaves { (&unbilled, &zero) } else { (&zero, &unbilled) };
             product_entry.accruals.replace(before, after);
             let borrowers = loans.register.update_indexes(slot, &record, accounts);
             product_entry.exposure += loans.register.record(slot).owed() - record.owed();
             let count = product_entry.borrowers.checked_add_signed(borrowers);
-            product_entry.borrowers = count.expect("a borrower who goes had come");
+            product_entry.borrowers = count.expect("a removed borrower must have been counted");
         }
         for (id, product_entry) in &mut loans.products {
             let moved_share = moved.get(id).map_or(Money::ZERO, |accruals| accruals.as_of(today));

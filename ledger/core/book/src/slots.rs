@@ -129,7 +129,7 @@ impl SlotIndex {
 
     #[cold]
     fn double(&mut self) {
-        assert!(self.bits < 32, "an index holds at most three thousand million ids; add a shard");
+        assert!(self.bits < 32, "an index holds at most three billion ids; add a shard");
         let old = core::mem::take(&mut self.entries);
         self.bits = self.bits.saturating_add(1);
         self.entries = vec![0; 1usize << self.bits];
@@ -146,7 +146,7 @@ impl SlotIndex {
         let target = entry_of(hash, slot);
         let mut hole = self.home(hash);
         while self.entries[hole] != target {
-            assert!(self.entries[hole] != 0, "only a known id is removed");
+            assert!(self.entries[hole] != 0, "the id to remove must be in the index");
             hole = hole.wrapping_add(1) & mask;
         }
         let mut next = hole.wrapping_add(1) & mask;
@@ -167,7 +167,7 @@ impl SlotIndex {
 
 #[inline]
 fn entry_of(hash: u32, slot: u32) -> u64 {
-    (u64::from(hash) << 32) | u64::from(slot.checked_add(1).expect("the last slot number means none"))
+    (u64::from(hash) << 32) | u64::from(slot.checked_add(1).expect("the largest slot number is reserved for none"))
 }
 
 #[inline]

@@ -224,8 +224,8 @@ impl Restore {
             Ordering::Greater => "newer",
         };
         Err(format!(
-            "the checkpoint's book has form {}, of a release {age} than this one, which reads form {SNAPSHOT_VERSION}: \
-             start the release that wrote it",
+            "the checkpoint has book format {}, from a release {age} than this one, which reads \
+             format {SNAPSHOT_VERSION}: start the release that wrote it",
             header.version
         ))
     }
@@ -260,7 +260,7 @@ impl Restore {
         }
         let expected = self.next.entry(table).or_default();
         if *expected != page {
-            return Err(format!("table {table} has page {page} where page {expected} is due"));
+            return Err(format!("table {table} has page {page} where page {expected} was expected"));
         }
         *expected = page.saturating_add(1);
         match Table::from_number(table) {
@@ -291,7 +291,7 @@ impl Restore {
             Some(Table::ValueDays) => self.value_days.restore_page(bytes),
             Some(Table::Behaviour) => {
                 let (version, callers) =
-                    Behaviour::read_from_prefix(bytes).map_err(|_| "a version has two bytes")?;
+                    Behaviour::read_from_prefix(bytes).map_err(|_| "the behaviour version must be two bytes")?;
                 self.behaviour = version;
                 self.callers = Callers::read(callers).unwrap_or_default();
             }
@@ -311,7 +311,7 @@ impl Restore {
             len: u64,
         ) -> Result<(), String> {
             let len =
-                usize::try_from(len).map_err(|_| format!("{len} {name} do not fit this machine's memory"))?;
+                usize::try_from(len).map_err(|_| format!("{len} {name} do not fit in this machine's memory"))?;
             if table.restore_len(len) { Ok(()) } else { Err(format!("the pages do not hold {len} {name}")) }
         }
         let header = self.header;
@@ -320,12 +320,12 @@ impl Restore {
         finish_table("pending transfers", &mut self.pendings, header.pendings)?;
         finish_table("records", &mut self.records, header.records)?;
         finish_table("touches", &mut self.touches, header.touches)?;
-        finish_table("part posts", &mut self.part_posts, header.part_posts)?;
+        finish_table("partial posts", &mut self.part_posts, header.part_posts)?;
         let loan_bytes = usize::try_from(header.loan_bytes).unwrap_or(usize::MAX);
         let loans = self.loans.get(..loan_bytes);
         let loans = loans.ok_or_else(|| format!("the pages do not hold {loan_bytes} bytes of loans"))?;
         if !self.loan_tables.finish() {
-            return Err(format!("the pages do not hold {} loans and their orders", header.loans));
+            return Err(format!("the pages do not hold {} loans and their commands", header.loans));
         }
         let accounts = Accounts::restore(self.accounts, self.limits, self.account_ids.finish());
         let mut loans = Loans::restore(loans, self.loan_tables, &accounts)?;
@@ -333,7 +333,7 @@ impl Restore {
         let slot = |id, number: usize| {
             accounts
                 .slot_of(id)
-                .ok_or_else(|| format!("record {number} of the open chunk names an unknown account"))
+                .ok_or_else(|| format!("record {number} of the open chunk references an unknown account"))
         };
         let mut slots = Vec::with_capacity(crate::CHUNK_RECORDS);
         for (number, record) in self.records.iter().enumerate() {

@@ -1,7 +1,7 @@
 //! Tests of log admission. Every accepted command can be decoded and applied, and a rejected one gets the
 //! same statuses as in the book.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::batches::BatchOrder;
 use fen_book::command::kind;
@@ -39,10 +39,10 @@ fn put_product_status(product: &Product) -> ProductStatus {
         return status;
     }
     let body = command.encode();
-    let command = Command::decode(kind::LOANS, &body).expect("what is not refused at the door can be read");
+    let command = Command::decode(kind::LOANS, &body).expect("an admitted command can be decoded");
     let timestamp_count = command.stamp_count() as u64;
     let reply = Book::new().apply(&command, Timestamp::new(1 + timestamp_count), &Prefetch::nothing());
-    let Reply::Loans(LoanReply::Product(outcome)) = reply else { panic!("a product is answered as one") };
+    let Reply::Loans(LoanReply::Product(outcome)) = reply else { panic!("expected a product reply") };
     outcome.status
 }
 
@@ -92,12 +92,12 @@ fn undecodable_entry_only_advances_the_clock() {
     {
         assert!(Command::decode(number, body).is_err());
         let command = Command::of_log(number, body).unwrap();
-        assert_eq!(command.encode(), (number, body), "it stays what it is");
+        assert_eq!(command.encode(), (number, body), "an undecodable entry round-trips unchanged");
         let mut book = Book::new();
         assert_eq!(book.apply(&command, Timestamp::new(7), &Prefetch::nothing()), Reply::Done);
         assert_eq!((book.clock(), book.accounts().len()), (Timestamp::new(7), 0));
     }
-    assert!(Command::of_log(u16::MAX, &[]).is_err(), "a kind of a newer release does not open");
+    assert!(Command::of_log(u16::MAX, &[]).is_err(), "a command kind from a newer release is an error");
 }
 
 #[test]
@@ -106,7 +106,7 @@ fn command_with_oversized_text_still_decodes() {
     let BatchOrder::Cancel { by, .. } = BatchOrder::decode(&operation.encode()).unwrap() else {
         panic!("a cancel")
     };
-    assert_eq!(by.len(), 65_534, "cut between two letters, and as much too long as before");
+    assert_eq!(by.len(), 65_534, "truncated at a character boundary, and still too long");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! All tests in this directory as one binary, because each additional binary takes seconds to link. To run
 //! one file: `cargo test -p fen-book --test all FILE::`.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 #[path = "against_model/main.rs"]
 mod against_model;

@@ -1,6 +1,6 @@
 //! A bank's closed days are restored from a checkpoint in order, or the restore fails.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::loan::command::LoanCommand;
 use fen_book::snapshot::{Header, Restore, Table, TablePage};

@@ -1,6 +1,6 @@
 //! Commands for the payment file registry round-trip through their encoding, and invalid bytes are rejected.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::batches::{Acceptance, BatchFile, BatchOrder, BatchProgress, Decision, Instruction, Next};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};

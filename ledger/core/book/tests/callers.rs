@@ -34,10 +34,10 @@ fn the_caller_is_found_near_each_record() {
     };
     book.apply(&Command::CreateAccounts(&[account(1), account(2)]), Timestamp::new(2), &Prefetch::nothing());
     pay(&mut book, 1);
-    assert_eq!(book.callers_told().since, None, "books of the first release tell nobody");
+    assert_eq!(book.callers_told().since, None, "the first release records no callers");
     book.behave(Behaviour::SECOND);
     pay(&mut book, 2);
-    assert_eq!((book.tail().next_number().get(), caller(&book, 2)), (2, None), "nobody was named yet");
+    assert_eq!((book.tail().next_number().get(), caller(&book, 2)), (2, None), "no caller has been named yet");
     book.asked_by("person/clerk-1");
     for id in 3..=u128::from(CALLER_RECORD_INTERVAL) + 10 {
         pay(&mut book, id);
@@ -49,12 +49,12 @@ fn the_caller_is_found_near_each_record() {
     assert_eq!(caller(&book, 1 << 20).as_deref(), Some(""));
     let non_money_records =
         book.tail().open_chunk().records.iter().filter(|record| record.code.get() == CALLER_CODE);
-    assert_eq!(non_money_records.count(), 3, "told, told anew, and told that it is nobody any more");
+    assert_eq!(non_money_records.count(), 3, "recorded, repeated, and then recorded as empty");
     book.behave(Behaviour::FIFTH);
     for id in 0..CALLER_RECORD_INTERVAL {
         pay(&mut book, (2 << 20) + u128::from(id));
     }
     assert_eq!(caller(&book, (2 << 20) + u128::from(CALLER_RECORD_INTERVAL) - 1).as_deref(), Some(""));
     let records_since = book.tail().next_number().get() - book.callers_told().told_at.get();
-    assert!(records_since < CALLER_RECORD_INTERVAL, "that nobody is named is told anew, too");
+    assert!(records_since < CALLER_RECORD_INTERVAL, "an empty caller is also repeated");
 }

@@ -6,7 +6,7 @@
 //! and is occasionally restored from a checkpoint. Both must end with the same loans. `FEN_LIVES_SEED` and
 //! `FEN_LIVES_CASES` select other scenarios.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::common;
 
@@ -166,7 +166,7 @@ impl Fixture {
 
     fn loans(&mut self, command: &LoanCommand) -> LoanReply {
         let Reply::Loans(reply) = self.apply(&Command::Loans(&command.encode())) else {
-            panic!("a loan command has a loan reply")
+            panic!("expected a loan reply")
         };
         reply
     }
@@ -178,7 +178,7 @@ impl Fixture {
     fn restart(&mut self) {
         self.pages.checkpoint(&mut self.book, 1);
         let restored = self.pages.restore();
-        assert_eq!(loan_state_bytes(&restored), loan_state_bytes(&self.book), "a checkpoint holds all there is");
+        assert_eq!(loan_state_bytes(&restored), loan_state_bytes(&self.book), "a checkpoint contains the complete loan state");
         self.book = restored;
         // A restored book has no dirty pages, so only later changes are written again.
         self.audit("restored");
@@ -187,7 +187,7 @@ impl Fixture {
     fn day_end(&mut self, through: BusinessDate, rng: &mut Rng) {
         loop {
             let command = LoanCommand::DayEnd { through, loans_max: self.loans_max };
-            let LoanReply::DayEnd(reply) = self.loans(&command) else { panic!("day-end is answered") };
+            let LoanReply::DayEnd(reply) = self.loans(&command) else { panic!("expected a day-end reply") };
             if reply.is_done {
                 assert_eq!(reply.outcome.status, LoanStatus::Created);
                 break;
@@ -386,7 +386,7 @@ fn run_scenario(seed: u64) -> (usize, usize) {
             for fixture in &mut fixtures {
                 let LoanReply::Orders(outcomes) = fixture.loans(&LoanCommand::Orders(vec![operation.clone()]))
                 else {
-                    panic!("orders are answered")
+                    panic!("expected a reply to loan operations")
                 };
                 let retry = fixture.loans(&LoanCommand::Orders(vec![operation.clone()]));
                 if outcomes[0].status == LoanStatus::Created {
@@ -429,5 +429,5 @@ fn compact_state_matches_the_fold() {
         folded += folded_count;
     }
     println!("{compact} compact loans, {folded} folded");
-    assert!(compact * 2 > folded && folded > 0, "both kinds are told: {compact} compact, {folded} folded");
+    assert!(compact * 2 > folded && folded > 0, "both kinds of loan are covered: {compact} compact, {folded} folded");
 }

@@ -45,7 +45,7 @@ fn statuses(fixture: &mut World, command: &AgreementCommand) -> Vec<Status> {
     let command = Command::Agreements(&body);
     fixture.clock += u64::try_from(command.stamp_count()).unwrap();
     let reply = fixture.book.apply(&command, Timestamp::new(fixture.clock), &Prefetch::nothing());
-    let Reply::Agreements(outcomes) = reply else { panic!("another answer: {reply:?}") };
+    let Reply::Agreements(outcomes) = reply else { panic!("unexpected reply: {reply:?}") };
     outcomes.into_iter().map(|outcome| outcome.status).collect()
 }
 
@@ -102,7 +102,7 @@ fn loan_is_disbursed_with_its_decision() {
     let loans = [17, 18].map(|id| decided_loan(decision(id, "440")));
     let [created, exists] = [LoanStatus::Created, LoanStatus::Exists].map(Status::Loan);
     assert_eq!(lend(&mut fixture, &loans), [created, created]);
-    assert_eq!(lend(&mut fixture, &loans), [exists, exists], "asked again, it is paid out once");
+    assert_eq!(lend(&mut fixture, &loans), [exists, exists], "a retry does not disburse twice");
     assert_eq!(fixture.debit_balance(ANNA), -2_300_000);
     assert_eq!(fixture.book.decisions().get(17).map(|existing| existing.account_id), Some(ANNA));
     let loan = fixture.book.loans().view(817, fixture.book.accounts()).unwrap();
@@ -122,12 +122,12 @@ fn loan_is_disbursed_with_its_decision() {
     ] {
         assert_eq!(lend(&mut fixture, &[loan]), [status]);
     }
-    assert_eq!((fixture.debit_balance(ANNA), fixture.book.decisions().get(19)), (-2_300_000, None), "nothing half done");
+    assert_eq!((fixture.debit_balance(ANNA), fixture.book.decisions().get(19)), (-2_300_000, None), "nothing is partially applied");
 
     fixture.put(&Product { is_stopped: true, ..microloan() });
     let stopped = Status::Loan(LoanStatus::ProductStopped);
     assert_eq!(lend(&mut fixture, &[decided_loan(new)]), [stopped]);
-    assert!(fixture.book.decisions().get(19).is_some(), "it was decided all the same");
+    assert!(fixture.book.decisions().get(19).is_some(), "the decision is recorded even though the loan is rejected");
 }
 
 #[test]
@@ -139,8 +139,8 @@ fn withdrawn_consent_rejects_later_decisions() {
     assert_eq!(apply_agreement(&mut fixture, ANNA, AgreementAction::WithdrawConsent { consent: 5 }), Status::Created);
     assert_eq!(apply_agreement(&mut fixture, ANNA, AgreementAction::WithdrawConsent { consent: 5 }), Status::Exists);
     assert_eq!(decide(&mut fixture, &decision_with(2)), Status::ConsentWithdrawn);
-    assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Exists, "what was decided before stands");
-    assert_eq!(fixture.book.decisions().get(5), None, "a consent is no decision");
+    assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Exists, "an earlier decision remains valid");
+    assert_eq!(fixture.book.decisions().get(5), None, "a consent is not a decision");
 }
 
 #[test]
@@ -163,14 +163,14 @@ fn shared_data_requires_customer_opt_in() {
     {
         let mut fixture = World::new(&microloan());
         fixture.book.behave(version);
-        assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Created, "nothing is known of the customer");
+        assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Created, "the customer has no record");
         apply_agreement(&mut fixture, ANNA, AgreementAction::SetCustomer(Box::new(record(false))));
         assert_eq!(decide(&mut fixture, &decision_with(2)), rejected);
-        assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Exists, "what was decided before stands");
+        assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Exists, "an earlier decision remains valid");
         assert_eq!(
             decide(&mut fixture, &decision(3, "440")),
             Status::Created,
-            "from the lender's own features"
+            "the decision uses only the lender's own features"
         );
         apply_agreement(&mut fixture, ANNA, AgreementAction::SetCustomer(Box::new(record(true))));
         assert_eq!(decide(&mut fixture, &decision_with(4)), Status::Created);
@@ -185,14 +185,14 @@ fn sandbox_limits_approvals() {
     let sandbox = Sandbox { approvals: 3, amount: Amount::new(2_500_000), last_day: Day::parse("2018-09-11") };
     assert_eq!(decide(&mut fixture, &decision_with(1, sandbox)), Status::Created);
     assert_eq!(decide(&mut fixture, &decision_with(2, sandbox)), Status::Created);
-    assert_eq!(decide(&mut fixture, &decision_with(3, sandbox)), Status::ExceedsSandbox, "1,000,000 more than 500,000");
+    assert_eq!(decide(&mut fixture, &decision_with(3, sandbox)), Status::ExceedsSandbox, "1,000,000 exceeds the remaining 500,000");
     let referred = CreditDecision { outcome: DecisionOutcome::Refer, ..decision_with(3, sandbox) };
-    assert_eq!(decide(&mut fixture, &referred), Status::Created, "a person may go on");
+    assert_eq!(decide(&mut fixture, &referred), Status::Created, "a referral to a person is still allowed");
     let wider = Sandbox { approvals: 2, amount: Amount::MAX, ..sandbox };
-    assert_eq!(decide(&mut fixture, &decision_with(4, wider)), Status::ExceedsSandbox, "two approvals were all");
+    assert_eq!(decide(&mut fixture, &decision_with(4, wider)), Status::ExceedsSandbox, "the limit of two approvals is reached");
     let open = Sandbox { approvals: 3, ..wider };
     fixture.day_end("2018-09-11");
-    assert_eq!(decide(&mut fixture, &decision_with(4, open)), Status::ExceedsSandbox, "its last day is over");
+    assert_eq!(decide(&mut fixture, &decision_with(4, open)), Status::ExceedsSandbox, "the sandbox has expired");
     assert_eq!(decide(&mut fixture, &decision_with(4, Sandbox { last_day: None, ..open })), Status::Created);
 }
 
@@ -217,7 +217,7 @@ fn model_performance_is_reported_and_survives_restart() {
     }
     fixture.day_end("2019-02-28");
     let models = fixture.book.model_performance();
-    let [model] = &models[..] else { panic!("one model: {models:?}") };
+    let [model] = &models[..] else { panic!("expected one model: {models:?}") };
     assert_eq!((model.model, model.scale), ([1; 32], ScoreScale::Points));
     let month = &model.months[&(2018, 9)];
     assert_eq!((month.approved, month.refused, month.scores.len()), (2, 1, 2));

@@ -78,7 +78,7 @@ impl Bank {
 
     fn deposit(&mut self, command: &AgreementCommand) -> Status {
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command.encode())) else {
-            panic!("another answer")
+            panic!("unexpected reply")
         };
         assert_eq!(outcomes.len(), 1);
         outcomes[0].status
@@ -127,7 +127,7 @@ impl Bank {
     fn send(&mut self, transfer: Transfer) -> &'static str {
         let transfer = Transfer { ledger: LEDGER, code: Code::new(1), ..transfer };
         let Reply::Transfers(outcomes) = self.apply(&Command::CreateTransfers(&[transfer])) else {
-            panic!("another answer")
+            panic!("unexpected reply")
         };
         outcomes[0].status.name()
     }
@@ -152,7 +152,7 @@ impl Bank {
         loop {
             let command = LoanCommand::DayEnd { through, loans_max: self.chunk }.encode();
             let Reply::Loans(LoanReply::DayEnd(step)) = self.apply(&Command::Loans(&command)) else {
-                panic!("another answer")
+                panic!("unexpected reply")
             };
             if step.is_done {
                 return;
@@ -185,7 +185,7 @@ impl Bank {
             restore.page(*table, *page, bytes).unwrap();
         }
         let book = restore.finish().unwrap();
-        assert_eq!(deposit_state_bytes(&book), deposit_state_bytes(&self.book), "a checkpoint keeps all of a deposit");
+        assert_eq!(deposit_state_bytes(&book), deposit_state_bytes(&self.book), "a checkpoint contains the complete deposit state");
         Self { book, ..self }
     }
 }
@@ -264,7 +264,7 @@ proptest! {
         // No payment was made since the last day-end, so the reported accrual equals the posted one, except
         // for compounding.
         let reported = bank.book.deposit(SAVINGS).unwrap().accrued;
-        prop_assert!((accrued - reported).abs() <= 1 + reported / 50, "{} is accrued, {} is shown", accrued, reported);
+        prop_assert!((accrued - reported).abs() <= 1 + reported / 50, "{} is accrued, {} is reported", accrued, reported);
         prop_assert_eq!(bank.close(), Status::Created);
         prop_assert_eq!(bank.close(), Status::Exists);
     }
@@ -326,7 +326,7 @@ fn accrued_interest_appears_in_general_ledger() {
     bank.advance_to(day("2026-02-10"));
     assert_eq!(ledger(&bank)[3], 6_000);
     bank.advance_to(day("2026-02-20"));
-    assert_eq!(ledger(&bank)[3], 6_000, "from the 10th on this balance has no tier");
+    assert_eq!(ledger(&bank)[3], 6_000, "from the 10th, no tier applies to this balance");
     // Overdrawn by 10,000.00 for ten days.
     bank.pay(-2_000_000);
     bank.advance_to(day("2026-03-02"));
@@ -360,7 +360,7 @@ fn account_is_charged_its_product_fees() {
     assert_eq!(bank.balance(SAVINGS), 9_700 - 500 - 100 - 40);
     bank.pay(-9_000);
     bank.advance_to(day("2026-03-01"));
-    assert_eq!(bank.balance(SAVINGS), 0, "60 were left of the month's 100");
+    assert_eq!(bank.balance(SAVINGS), 0, "only 60 of the monthly fee of 100 was covered");
     assert_eq!(bank.balance(deposit_control_account(5, DepositRole::FeeIncome)), 700);
 }
 
@@ -408,7 +408,7 @@ fn closing_mid_period_settles_like_period_end() {
     let before = bank.balance(SAVINGS);
     bank.pay(-1);
     assert_eq!(bank.close(), Status::Created);
-    assert_eq!(bank.balance(SAVINGS), before - 1, "one payment is free all the same");
+    assert_eq!(bank.balance(SAVINGS), before - 1, "one payment is still free");
 }
 
 #[test]
@@ -511,7 +511,7 @@ fn run_sweep_scenario(chunk: u32, is_restored: bool) -> (Vec<u8>, [i128; 2]) {
 #[test]
 fn sweeps_are_independent_of_chunks_and_checkpoints() {
     let baseline = run_sweep_scenario(0, false);
-    assert!(baseline.1[1] > 0, "savings are there in the end: {:?}", baseline.1);
+    assert!(baseline.1[1] > 0, "the reserve ends with a positive balance: {:?}", baseline.1);
     for (chunk, is_restored) in [(1, false), (0, true), (3, true)] {
         let (state, balances) = run_sweep_scenario(chunk, is_restored);
         assert_eq!(
@@ -638,7 +638,7 @@ fn reversed_payment_is_not_charged() {
         bank.reverse(first + 2, -100);
         let mut bank = bank.restored();
         bank.advance_to(day("2026-04-01"));
-        assert_eq!(bank.balance(SAVINGS), 1_000_000 - 100 - cost * 50, "taken back on {reversed_on}");
+        assert_eq!(bank.balance(SAVINGS), 1_000_000 - 100 - cost * 50, "reversed on {reversed_on}");
     }
 }
 

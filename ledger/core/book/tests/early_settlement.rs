@@ -1,7 +1,7 @@
 //! Tests what an early settlement bills when part of the interest is already paid, and that instalments keep
 //! their paid amounts when the schedule changes.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::world;
 
@@ -30,7 +30,7 @@ fn prepaid_interest_counts_towards_settlement() {
     assert_eq!(
         world.view().payoff,
         Money::new(1_005_000),
-        "twenty days bear 10,000, and half of it was paid"
+        "twenty days accrue 10,000, half of which is paid"
     );
     world.fund_anna(10_000);
     assert_eq!(world.apply_action("2018-10-01", prepay(1_005_000)), LoanStatus::Created);

@@ -44,7 +44,7 @@ fn pay(fixture: &mut World, (debit, credit): (AccountId, AccountId), amount: u12
         Timestamp::new(fixture.clock),
         &Prefetch::nothing(),
     );
-    let Reply::Transfers(outcomes) = reply else { panic!("transfers are answered as such") };
+    let Reply::Transfers(outcomes) = reply else { panic!("expected a transfers reply") };
     outcomes[0].status
 }
 
@@ -59,7 +59,7 @@ fn only_the_banks_share_of_interest_is_income() {
         (fixture.control_balance(Role::InterestReceivable), fixture.control_balance(Role::InterestIncome)),
         (7_500, -7_500)
     );
-    assert_eq!(fixture.control_balance(FUNDER), 500_000, "what the funder lent, and nothing of what nobody paid");
+    assert_eq!(fixture.control_balance(FUNDER), 500_000, "the funder's principal, with no unpaid interest");
     assert_eq!(fixture.repay("2018-10-11", 215_000), LoanStatus::Created);
     assert_eq!((fixture.control_balance(Role::InterestReceivable), fixture.control_balance(Role::InterestIncome)), (0, -7_500));
     assert_eq!(fixture.control_balance(FUNDER), 400_000 - 7_500);
@@ -71,12 +71,12 @@ fn funder_loses_principal_but_not_unpaid_interest() {
     fixture.day_end("2018-10-10");
     assert_eq!(fixture.apply_action("2018-10-11", LoanAction::WriteOff), LoanStatus::Created);
     assert_eq!(fixture.control_balance(FUNDER), 500_000);
-    assert_eq!(fixture.control_balance(Role::WrittenOff), 500_000 + 7_500, "our half, and the interest that was ours");
+    assert_eq!(fixture.control_balance(Role::WrittenOff), 500_000 + 7_500, "the bank's half of the principal and of the interest");
     // Everything is recovered, and each party gets its share.
     fixture.fund_anna(15_000);
     let recover = LoanAction::Recover { account_id: AccountId::ZERO, amount: Amount::new(1_015_000) };
     assert_eq!(fixture.apply_action("2018-10-11", recover), LoanStatus::Created);
-    assert_eq!(fixture.control_balance(FUNDER), -7_500, "his half of the interest");
+    assert_eq!(fixture.control_balance(FUNDER), -7_500, "the funder's half of the interest");
     assert_eq!(fixture.control_balance(Role::Recovery), -507_500);
 }
 
@@ -87,7 +87,7 @@ fn funder_balance_is_settled_by_transfers() {
     assert_eq!(
         pay(&mut fixture, (CASH, funder), 500_000),
         CreateTransferStatus::Created,
-        "he pays in his half"
+        "the funder pays in their half"
     );
     assert_eq!(fixture.control_balance(FUNDER), 0);
     fixture.day_end("2018-09-20");
@@ -99,7 +99,7 @@ fn funder_balance_is_settled_by_transfers() {
     // The audit and checkpoints account for the settlement.
     fixture.day_end("2018-09-30");
     for role in Role::ALL.iter().filter(|role| **role != Role::InterestIncome) {
-        assert_eq!(fixture.control_balance(*role), 0, "{}: nothing is left standing once all is paid", role.name());
+        assert_eq!(fixture.control_balance(*role), 0, "{}: the balance is zero once everything is paid", role.name());
     }
     let principal = control_account(MICROLOAN, Role::Principal);
     assert_eq!(pay(&mut fixture, (CASH, principal), 1), CreateTransferStatus::CreditAccountIsAControlAccount);

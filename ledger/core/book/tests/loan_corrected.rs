@@ -1,7 +1,7 @@
 //! Rules that were corrected after the first release. Newer loans use the corrected rule, and older loans
 //! keep the original.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::world;
 
@@ -145,7 +145,7 @@ fn draw_on_a_due_date_is_included_in_that_instalment() {
     assert_eq!(principal_after_draw(Behaviour::FIFTH, "2026-02-01"), [60_000, 60_000, 60_000]);
     assert_eq!(principal_after_draw(Behaviour::FOURTH, "2026-02-01"), [30_000, 60_000, 90_000]);
     assert_eq!(principal_after_draw(Behaviour::FIRST, "2026-02-01"), [60_000, 60_000, 60_000]);
-    assert_eq!(principal_after_draw(Behaviour::FIFTH, "2026-03-01"), [30_000, 60_000, 90_000], "what was due before stays");
+    assert_eq!(principal_after_draw(Behaviour::FIFTH, "2026-03-01"), [30_000, 60_000, 90_000], "earlier instalments are unchanged");
 }
 
 #[test]
@@ -160,16 +160,16 @@ fn restructured_loan_is_under_observation_for_a_year() {
     assert_eq!(
         (standing.days_past_due, standing.class, standing.stage),
         (0, Class::Substandard, 3),
-        "no sounder than it was"
+        "the class does not improve"
     );
     assert_eq!(world.control_balance(Role::Provision), -250_000, "a quarter of 10,000.00");
     pay_until(&mut world, "2027-05-01");
     world.day_end("2027-05-31");
-    assert_eq!(world.view().standing.class, Class::Normal, "a year of good payment");
+    assert_eq!(world.view().standing.class, Class::Normal, "a year of on-time payments");
     assert_eq!(world.view().watched_until, None);
 
     let old = restructured(&product, Behaviour::FIRST);
-    assert_eq!(old.view().standing.class, Class::Normal, "loans of the first rules know no watch");
+    assert_eq!(old.view().standing.class, Class::Normal, "loans under the first behaviour version have no observation period");
 }
 
 #[test]
@@ -180,7 +180,7 @@ fn arrears_restart_observation_and_product_can_override_it() {
     let late = world.view().overdue.total().get().unsigned_abs();
     assert_eq!(world.repay("2026-07-11", late), LoanStatus::Created);
     assert_eq!(world.view().overdue.total().get(), 0);
-    assert_eq!(world.view().watched_until, Day::parse("2027-07-11"), "a year from the last late day");
+    assert_eq!(world.view().watched_until, Day::parse("2027-07-11"), "a year from the last overdue day");
 
     // Since behaviour version 5, observation starts on the next repayment date and lasts at least through the
     // second one.
@@ -216,7 +216,7 @@ fn payment_after_closure_is_a_refundable_overpayment() {
     assert_eq!((view.state, view.overpaid.get(), view.payoff.get()), (LoanState::Overpaid, 5_000, 0));
     assert_eq!(world.control_balance(Role::Overpaid), -5_000, "the bank owes it");
     let product = &world.book.portfolio().products[0];
-    assert_eq!((product.open.loans, product.closed), (0, 1), "nothing is lent any more");
+    assert_eq!((product.open.loans, product.closed), (0, 1), "no loans are outstanding");
     let refund = LoanAction::Refund { account_id: AccountId::ZERO, amount: Amount::new(5_000) };
     assert_eq!(world.apply_action("2026-01-01", refund), LoanStatus::Created);
     assert_eq!(world.view().state, LoanState::Closed);
@@ -238,7 +238,7 @@ fn early_settlement_refunds_prepaid_interest() {
         world.fund_anna(100_000);
         assert_eq!(world.repay("2026-01-01", 400_000), LoanStatus::Created);
         let (payoff, interest_paid) = (world.view().payoff, world.view().paid.interest);
-        assert!(interest_paid.is_positive(), "the instalments that were paid have their interest");
+        assert!(interest_paid.is_positive(), "the paid instalments include their interest");
         assert_eq!(payoff == Money::new(600_000), is_refunded);
         let amount = payoff.to_amount();
         let settlement = LoanAction::Prepay { account_id: AccountId::ZERO, amount };
@@ -487,9 +487,9 @@ fn loan_reserves_only_the_subsidy_it_uses() {
     let (mistake, subsidised) = act(1, lend());
     assert_eq!(subsidised, [2_501, 0, 0]);
     act(1, LoanAction::Reverse { event_id: mistake });
-    assert_eq!(act(2, lend()).1, [0, 2_501, 0], "what was taken back used nothing");
+    assert_eq!(act(2, lend()).1, [0, 2_501, 0], "a reversed loan uses no subsidy");
     let (settled, _) = act(2, prepay(Money::new(1_000_000)));
-    assert_eq!(act(3, lend()).1, [0, 0, 2_501], "nor did a loan of no days");
+    assert_eq!(act(3, lend()).1, [0, 0, 2_501], "neither does a loan settled on its first day");
     let (_, subsidised) = act(2, LoanAction::Reverse { event_id: settled });
-    assert_eq!(subsidised, [0, 499, 2_501], "a loan that goes on has what the other one leaves");
+    assert_eq!(subsidised, [0, 499, 2_501], "a reinstated loan gets what the other loan leaves");
 }

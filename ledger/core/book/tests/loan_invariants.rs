@@ -2,7 +2,7 @@
 //! principal due equals the amount lent plus the amount credited back, and every payment is in the rows or in
 //! the overpaid balance.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::Behaviour;
 use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
@@ -117,15 +117,15 @@ fn event() -> impl Strategy<Value = (i64, EventKind)> {
 fn check(state: &LoanLifecycle<'_>, paid_in: Money) {
     for row in &state.rows {
         for component in Component::ALL {
-            assert!(row.outstanding()[component] >= Money::ZERO, "a row owes less than nothing: {row:?}");
+            assert!(row.outstanding()[component] >= Money::ZERO, "a row has a negative outstanding amount: {row:?}");
         }
     }
     let sum = |part: fn(&fen_book::loan::row::Row) -> Money| state.rows.iter().map(part).sum::<Money>();
     let credited = sum(|row| row.credited);
     let due = sum(|row| row.due.principal);
-    assert_eq!(due, state.drawn() + credited, "the principal due is what was lent and credited back");
+    assert_eq!(due, state.drawn() + credited, "the principal due equals the amount lent plus the amount credited back");
     let accounted = sum(|row| row.paid.total()) + state.overpaid;
-    assert_eq!(accounted, paid_in + credited, "what was paid in and not given back is somewhere");
+    assert_eq!(accounted, paid_in + credited, "every net payment is accounted for");
 }
 
 /// Returns the number of cases to run: `PROPTEST_CASES` if set, otherwise a small default.

@@ -1,6 +1,6 @@
 //! Loan events respect an account's debit and credit limits, like any other transfer.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::world;
 
@@ -41,9 +41,9 @@ fn repayment_respects_the_overdraft_limit() {
     apply(&mut world, &Command::SetLimits(&[change]));
     assert_eq!(world.repay("2018-09-11", 50_001), LoanStatus::ExceedsCredits);
     assert_eq!(world.repay("2018-09-11", 50_000), LoanStatus::Created);
-    assert_eq!(world.debit_balance(ANNA), 50_000, "as far below nothing as she may go");
+    assert_eq!(world.debit_balance(ANNA), 50_000, "overdrawn exactly to the limit");
     assert_eq!(world.repay("2018-09-11", 1), LoanStatus::ExceedsCredits);
-    assert_eq!(world.control_balance(Role::Principal), 965_000, "15,000 are the first interest, in advance");
+    assert_eq!(world.control_balance(Role::Principal), 965_000, "15,000 paid the first instalment's interest in advance");
 }
 
 #[test]

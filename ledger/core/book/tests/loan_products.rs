@@ -1,6 +1,6 @@
 //! Loan products: the meaning of their bands, and their binary encoding.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::world;
 
@@ -123,12 +123,12 @@ fn bytes(product: &Product) -> Vec<u8> {
 #[test]
 fn product_without_newer_fields_encodes_as_in_first_release() {
     let plain = bytes(&banded("4", "24", None));
-    assert_eq!(plain.last(), Some(&0), "the last field of the first release: whether it collects in full");
+    assert_eq!(plain.last(), Some(&0), "the last field in the first release is collects_in_full");
     let in_full = Product { collects_in_full: true, ..banded("4", "24", None) };
     assert_eq!(bytes(&in_full).last(), Some(&1));
     let with_basis = bytes(&banded("4", "24", Some(RateBasis::Annual)));
     assert_eq!(with_basis[..plain.len() - 1], plain[..plain.len() - 1]);
-    assert_eq!(with_basis[plain.len() - 1..], [2, 1, 0, 1], "later fields follow: this one, by the year");
+    assert_eq!(with_basis[plain.len() - 1..], [2, 1, 0, 1], "later fields follow: here, the annual rate basis");
     for invalid in [[2, 0, 0, 1], [2, 1, 0, 9], [4, 1, 0, 1], [0, 1, 0, 1]] {
         let invalid = [&plain[..plain.len() - 1], &invalid[..]].concat();
         assert!(LoanCommand::decode(&invalid).is_err(), "{invalid:?}");

@@ -1,6 +1,6 @@
 //! Product features in a loan's lifecycle: fees, non-business days, third parties, restructuring and sale.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::world;
 
@@ -49,16 +49,16 @@ fn fees_are_withheld_billed_and_charged_once_when_late() {
     };
     let mut world = World::new(&Product { fees, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
-    assert_eq!(world.debit_balance(ANNA), -990_000, "one per cent is kept back");
+    assert_eq!(world.debit_balance(ANNA), -990_000, "1 % is withheld");
     assert_eq!((world.control_balance(Role::FeeIncome), world.control_balance(Role::FeeReceivable)), (-10_000, 0));
     world.day_end("2018-10-10");
-    assert_eq!(world.control_balance(Role::FeeReceivable), 300, "the first instalment's fee, and no other's");
+    assert_eq!(world.control_balance(Role::FeeReceivable), 300, "only the first instalment's fee");
     world.day_end("2018-10-12");
     assert_eq!(world.control_balance(Role::FeeIncome), -10_300);
     world.day_end("2018-10-13");
     assert_eq!(world.control_balance(Role::FeeIncome), -11_300, "three days late");
     world.day_end("2018-10-20");
-    assert_eq!(world.control_balance(Role::FeeIncome), -11_300, "once for each instalment");
+    assert_eq!(world.control_balance(Role::FeeIncome), -11_300, "once per instalment");
     let forgive =
         |amount| LoanAction::Waive { event_id: 0, forgive: Some((ChargeKind::Fee, Amount::new(amount))) };
     assert_eq!(world.apply_action("2018-10-21", forgive(9_000)), LoanStatus::ExceedsOwed);
@@ -79,7 +79,7 @@ fn full_settlement_drops_future_instalment_fees() {
     let mut world = World::new(&Product { fees, ..microloan() });
     world.lend("2018-09-11", 1_000_000);
     let payoff = world.view().payoff.get();
-    assert_eq!(payoff, 1_000_300, "the instalment under way bears its fee");
+    assert_eq!(payoff, 1_000_300, "the current instalment's fee is owed");
     world.fund_anna(300);
     assert_eq!(settle(&mut world, "2018-09-11", 1_000_300), LoanStatus::Created);
     assert_eq!(world.view().state, LoanState::Closed);
@@ -192,7 +192,7 @@ fn settlement_can_charge_interest_to_the_next_due_date() {
     for interest_on in [InterestOn::Schedule, InterestOn::Balance] {
         let mut world = World::new(&Product { interest_on, ..product.clone() });
         world.lend("2018-09-11", 1_000_000);
-        assert_eq!(world.view().payoff.get(), 1_000_000, "nothing has begun to run");
+        assert_eq!(world.view().payoff.get(), 1_000_000, "no interest has accrued yet");
         world.day_end("2018-09-20");
         assert_eq!(world.view().payoff.get(), 1_015_000, "thirty days, not ten");
         world.fund_anna(15_000);
@@ -267,7 +267,7 @@ fn line_restarts_after_maturity_for_any_terms() {
             for world in [&mut old, &mut new] {
                 assert_eq!(world.lend(on, amount), LoanStatus::Created, "{terms:?}");
             }
-            assert_eq!(rows(&old, first), rows(&new, 0), "as a loan that is lent that day: {terms:?}");
+            assert_eq!(rows(&old, first), rows(&new, 0), "same as a new loan disbursed that day: {terms:?}");
             assert_eq!((old.day_end(until), new.day_end(until)), (LoanStatus::Created, LoanStatus::Created));
             assert_eq!(rows(&old, first), rows(&new, 0), "{terms:?}");
         }
@@ -345,11 +345,11 @@ fn intraday_settlement_recognises_interest_income_once() {
     assert_eq!((world.control_balance(Role::InterestAccrued), world.control_balance(Role::InterestIncome)), (5_000, -5_000));
     assert_eq!(world.apply_action("2018-09-21", LoanAction::WriteOff), LoanStatus::Created);
     assert_eq!((world.control_balance(Role::InterestAccrued), world.control_balance(Role::InterestIncome)), (0, 0));
-    assert_eq!(world.view().payoff, Money::ZERO, "what was given up is settled by nothing");
+    assert_eq!(world.view().payoff, Money::ZERO, "a written-off loan has no payoff amount");
     let recover = LoanAction::Recover { account_id: AccountId::ZERO, amount: Amount::new(400_000) };
     assert_eq!(world.apply_action("2018-09-21", recover), LoanStatus::Created);
     let portfolio = world.book.portfolio();
-    assert_eq!(portfolio.products[0].recovered.get(), 400_000, "the funder's half too");
+    assert_eq!(portfolio.products[0].recovered.get(), 400_000, "includes the funder's half");
 }
 
 #[test]
@@ -364,11 +364,11 @@ fn due_dates_skip_non_business_days() {
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(due_dates(&world), ["2018-10-11", "2018-11-12", "2018-12-12", "2019-01-11", "2019-02-11"]);
     let interest: Vec<i128> = world.view().rows.iter().map(|row| row.due.interest.get()).collect();
-    assert_eq!(interest, [15_000, 12_800, 9_000, 6_000, 3_100], "by the days that the periods then have");
+    assert_eq!(interest, [15_000, 12_800, 9_000, 6_000, 3_100], "interest follows the adjusted period lengths");
     let shift = Some((date("2018-11-12"), date("2018-11-17")));
     let act = LoanAction::Reschedule(Reschedule { shift, ..Reschedule::default() });
     assert_eq!(world.apply_action("2018-09-11", act), LoanStatus::Created);
-    assert_eq!(due_dates(&world)[1..3], ["2018-11-19", "2018-12-17"], "a Saturday moves on");
+    assert_eq!(due_dates(&world)[1..3], ["2018-11-19", "2018-12-17"], "a Saturday rolls forward");
 }
 
 #[test]
@@ -399,7 +399,7 @@ fn subsidy_reduces_interest_up_to_the_borrower_cap() {
     let second_loan = world.book.loans().view(2, world.book.accounts()).unwrap();
     assert!(
         second_loan.rows.iter().all(|row| row.subsidised.is_zero()),
-        "the cap is the borrower's, and used up"
+        "the per-borrower cap is exhausted"
     );
 }
 
@@ -411,7 +411,7 @@ fn subsidy_is_capped_at_its_share_of_interest() {
     assert_eq!(world.view().rows[0].subsidised, Money::new(7_500), "half, not ten points of 18.25");
     world.day_end("2018-09-20");
     let payoff = world.view().payoff.get();
-    assert_eq!(payoff, 1_000_000 + 2_500, "ten days bear 5,000, of which half is the borrower's");
+    assert_eq!(payoff, 1_000_000 + 2_500, "ten days accrue 5,000, of which the borrower pays half");
     world.fund_anna(2_500);
     assert_eq!(settle(&mut world, "2018-09-21", 1_002_500), LoanStatus::Created);
     assert_eq!(world.view().state, LoanState::Closed);
@@ -428,12 +428,12 @@ fn losses_and_recoveries_are_compensated_and_shared() {
     assert_eq!((world.control_balance(Role::WrittenOff), world.control_balance(Role::Funder0)), (150_000, 150_000));
     let recover = LoanAction::Recover { account_id: AccountId::ZERO, amount: Amount::new(500_000) };
     assert_eq!(world.apply_action("2018-09-11", recover), LoanStatus::Created);
-    assert_eq!(world.control_balance(Role::CompensationReceivable), 400_000, "80 % of what is still lost");
+    assert_eq!(world.control_balance(Role::CompensationReceivable), 400_000, "80 % of the remaining loss");
     assert_eq!(world.control_balance(Role::WrittenOff) + world.control_balance(Role::Recovery), 50_000);
     assert_eq!(world.control_balance(Role::Funder0), 50_000);
     let recovery_reversal = LoanAction::Reverse { event_id: world.next_id };
     assert_eq!(world.apply_action("2018-09-11", recovery_reversal), LoanStatus::Created);
-    assert_eq!(world.control_balance(Role::Funder0), 150_000, "a reversal takes the funder back too");
+    assert_eq!(world.control_balance(Role::Funder0), 150_000, "a reversal also restores the funder's share");
 }
 
 #[test]
@@ -456,7 +456,7 @@ fn restructuring_respreads_overdue_amounts() {
     assert_eq!(arrears[0].due.interest, was_past_due, "past due, and accrued up to the day");
     let rows: Vec<_> = after.rows.iter().filter(|row| row.due.principal.is_positive()).collect();
     assert_eq!((rows.len(), rows[0].due_on.to_string().as_str()), (10, "2019-01-21"));
-    assert_eq!(rows[0].due.interest, Money::new(15_500), "31 days of all principal");
+    assert_eq!(rows[0].due.interest, Money::new(15_500), "31 days on the full principal");
     world.day_end("2019-01-21");
     assert_eq!(world.view().standing.days_past_due, 1);
     let incomplete =
@@ -498,14 +498,14 @@ fn closed_end_line_limits_redraws_and_draw_count() {
     world.apply_action("2018-09-11", LoanAction::OpenLine(Box::new(opening(1_000_000))));
     let planned = world.view();
     assert_eq!((planned.state, planned.rows.len()), (LoanState::Approved, 5));
-    assert_eq!(planned.rows[0].due.interest, Money::new(15_000), "as it would be");
+    assert_eq!(planned.rows[0].due.interest, Money::new(15_000), "the projected interest");
     assert_eq!(planned.outstanding.total(), Money::ZERO);
     assert_eq!(world.lend("2018-09-11", 600_000), LoanStatus::Created);
     assert_eq!(world.repay("2018-09-11", 500_000), LoanStatus::Created);
     assert_eq!(
         world.lend("2018-09-11", 500_000),
         LoanStatus::ExceedsLine,
-        "what is repaid is not drawn again"
+        "repaid principal cannot be redrawn"
     );
     assert_eq!(world.lend("2018-09-11", 100_000), LoanStatus::Created);
     assert_eq!(world.lend("2018-09-11", 100_000), LoanStatus::ExceedsDraws);
@@ -558,16 +558,16 @@ fn draw_after_early_settlement_accrues_from_its_date() {
         let payoff = u128::try_from(world.view().payoff.get()).unwrap();
         assert_eq!(settle(&mut world, "2018-09-21", payoff), LoanStatus::Created);
         world.day_end("2018-09-25");
-        assert_eq!(world.control_balance(Role::InterestAccrued), 0, "what is settled earns nothing");
+        assert_eq!(world.control_balance(Role::InterestAccrued), 0, "a settled loan accrues nothing");
         let income = world.control_balance(Role::InterestIncome);
         assert_eq!(world.lend("2018-09-26", 600_000), LoanStatus::Created);
-        assert_eq!(world.control_balance(Role::InterestAccrued), 0, "nor does it with a draw");
+        assert_eq!(world.control_balance(Role::InterestAccrued), 0, "a new draw accrues nothing on its first day");
         world.day_end("2018-10-05");
         assert_eq!(world.control_balance(Role::InterestAccrued), 3_000, "600,000 at 0.05 % for ten days");
         assert_eq!(world.control_balance(Role::InterestIncome), income - 3_000);
         world.day_end("2018-10-10");
         assert_eq!(world.control_balance(Role::InterestAccrued), 0, "billed");
-        assert_eq!(world.control_balance(Role::InterestIncome), income - 4_500, "fifteen days to the due day");
-        assert_eq!(world.view().payoff.get(), 604_500, "the draw and its bill");
+        assert_eq!(world.control_balance(Role::InterestIncome), income - 4_500, "fifteen days to the due date");
+        assert_eq!(world.view().payoff.get(), 604_500, "the draw plus its billed interest");
     }
 }

@@ -1,7 +1,7 @@
 //! Tests loans in the book: the postings of each event, the order of rejections, and that loans and control
 //! accounts agree after every command.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::world;
 
@@ -25,7 +25,7 @@ fn microloan_runs_from_disbursement_to_final_instalment() {
     assert_eq!(world.debit_balance(ANNA), -1_000_000);
     assert_eq!(world.control_balance(Role::Principal), 1_000_000);
     assert_eq!(world.day_end("2018-10-10"), LoanStatus::Created);
-    assert_eq!(world.control_balance(Role::InterestReceivable), 15_000, "billed on the due day");
+    assert_eq!(world.control_balance(Role::InterestReceivable), 15_000, "interest is billed on the due date");
     assert_eq!(world.control_balance(Role::InterestIncome), -15_000);
     assert_eq!(world.repay("2018-10-11", 215_000), LoanStatus::Created);
     assert_eq!(world.control_balance(Role::InterestReceivable), 0);
@@ -44,7 +44,7 @@ fn microloan_runs_from_disbursement_to_final_instalment() {
     assert_eq!(
         world.repay("2019-02-11", 203_100),
         LoanStatus::ExceedsCredits,
-        "the interest came from elsewhere"
+        "the borrower's account has no funds for the interest"
     );
 }
 
@@ -137,7 +137,7 @@ fn repayment_after_charge_off_is_a_recovery() {
     assert_eq!(world.repay("2018-10-11", 215_000), LoanStatus::Created);
     assert_eq!(world.control_balance(Role::Recovery), -215_000);
     world.day_end("2018-11-20");
-    assert_eq!(world.control_balance(Role::InterestReceivable), 0, "nothing is recognised any more");
+    assert_eq!(world.control_balance(Role::InterestReceivable), 0, "no interest is recognised after the charge-off");
 }
 
 #[test]
@@ -177,7 +177,7 @@ fn retry_with_same_id_is_idempotent() {
     assert_eq!(world.submit(other), LoanStatus::ExistsWithDifferentLoanId);
     assert_eq!(world.repay("2018-09-11", 2_000_000), LoanStatus::ExceedsCredits);
     world.next_id -= 1;
-    assert_eq!(world.repay("2018-09-11", 1_000), LoanStatus::IdAlreadyFailed, "refused for good");
+    assert_eq!(world.repay("2018-09-11", 1_000), LoanStatus::IdAlreadyFailed, "a rejected id stays rejected");
     assert_eq!(world.control_balance(Role::Principal), 1_000_000);
 }
 
@@ -262,7 +262,7 @@ fn funder_shares_are_exact_to_the_minor_unit() {
     world.lend("2018-09-11", 1_000_001);
     assert_eq!(world.control_balance(Role::Funder0), 333_300);
     assert_eq!(world.control_balance(Role::Funder1), 200_000);
-    assert_eq!(world.control_balance(Role::Principal), 466_701, "the bank bears the odd fen");
+    assert_eq!(world.control_balance(Role::Principal), 466_701, "the bank takes the rounding remainder");
     world.day_end("2018-10-10");
     world.repay("2018-10-11", 215_000);
     let total_principal = world.control_balance(Role::Principal) + world.control_balance(Role::Funder0) + world.control_balance(Role::Funder1);
@@ -276,7 +276,7 @@ fn day_end_is_idempotent_and_auto_debits() {
     let mut world = World::new(&product);
     world.lend("2018-09-11", 1_000_000);
     assert_eq!(world.day_end("2018-10-11"), LoanStatus::Created);
-    assert_eq!(world.debit_balance(ANNA), -785_000, "collected on the due day");
+    assert_eq!(world.debit_balance(ANNA), -785_000, "collected on the due date");
     assert_eq!(world.control_balance(Role::PenaltyIncome), 0);
     assert_eq!(world.day_end("2018-10-11"), LoanStatus::DayAlreadyClosed);
     assert_eq!(world.book.loans().business_date(), Some(date("2018-10-12")));

@@ -107,7 +107,7 @@ fn pay(book: &mut Book, events: &[Transfer]) -> Vec<CreateTransferStatus> {
     };
     for receipt in &receipts {
         let posted = receipt.outcome.status == CreateTransferStatus::Created;
-        assert_eq!(receipt.debit.is_some(), posted, "balances come with what was posted");
+        assert_eq!(receipt.debit.is_some(), posted, "only posted transfers return balances");
     }
     receipts.iter().map(|receipt| receipt.outcome.status).collect()
 }
@@ -177,7 +177,7 @@ fn pending_chain_resolves_atomically() {
     };
     let mut end_chains = |events: &[ChainEnd]| -> Vec<(CreateTransferStatus, u32)> {
         let Reply::ChainEnds(outcomes) = apply(&mut book, &Command::EndChains(events)) else {
-            panic!("chain ends")
+            panic!("expected a ChainEnds reply")
         };
         outcomes.iter().map(|ChainOutcome { outcome, members }| (outcome.status, *members)).collect()
     };

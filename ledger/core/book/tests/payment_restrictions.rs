@@ -89,7 +89,7 @@ impl TestBank {
         let order = LoanOrder { id, loan_id, effective_on, act: action };
         let command = LoanCommand::Orders(vec![order]).encode();
         let Reply::Loans(LoanReply::Orders(outcomes)) = self.apply(&Command::Loans(&command)) else {
-            panic!("another answer")
+            panic!("unexpected reply")
         };
         outcomes[0].status.name()
     }
@@ -101,7 +101,7 @@ impl TestBank {
 
     fn send(&mut self, events: &[Transfer]) -> Vec<&'static str> {
         let Reply::Transfers(outcomes) = self.apply(&Command::CreateTransfers(events)) else {
-            panic!("another answer")
+            panic!("unexpected reply")
         };
         outcomes.iter().map(|outcomes| outcomes.status.name()).collect()
     }
@@ -128,7 +128,7 @@ impl TestBank {
         let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
         let command = AgreementCommand::Orders(vec![order]).encode();
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command)) else {
-            panic!("another answer")
+            panic!("unexpected reply")
         };
         outcomes[0].status.name()
     }
@@ -202,10 +202,10 @@ fn restricted_customer_can_repay_only_own_amount_due() {
         assert!((20_000..25_000).contains(&due), "one of five instalments: {due}");
         assert_eq!(bank.agree(ANNA, restriction), "created");
         assert_eq!(bank.pay(ANNA, FRIEND, 100), expected_status);
-        assert_eq!(bank.repay(1, 100), expected_status, "a friend's loan, due or not");
+        assert_eq!(bank.repay(1, 100), expected_status, "a friend's loan cannot be repaid, whether due or not");
         assert_eq!(bank.repay(2, due + 100), expected_status);
         assert_eq!(bank.balance(ANNA), 100_000, "{expected_status}");
-        assert_eq!(bank.repay(2, due), "created", "what is due is taken: {expected_status}");
+        assert_eq!(bank.repay(2, due), "created", "the amount due is accepted: {expected_status}");
     }
 }
 
@@ -266,7 +266,7 @@ fn confirmed_claim_counts_as_spending_on_its_confirmation_date() {
     assert_eq!(bank.pay(ANNA, SHOP, 1), "exceeds_customer_day_max");
     bank.close_through("2026-02-10");
     assert_eq!(bank.balance(ANNA), 90_000);
-    assert_eq!(bank.pay(ANNA, SHOP, 10_000), "created", "what was due does not count once more");
+    assert_eq!(bank.pay(ANNA, SHOP, 10_000), "created", "paying the claim when due does not count again");
 }
 
 #[test]
@@ -277,7 +277,7 @@ fn hold_that_predates_a_claim_blocks_its_payment_until_released() {
         [bank.confirm(ANNA, FRIEND, 50, 10_001), bank.confirm(ANNA, FRIEND, 50, 10_000)],
         ["exceeds_holds", "created"]
     );
-    assert_eq!(bank.pay(ANNA, SHOP, 4_000), "created", "the money was free");
+    assert_eq!(bank.pay(ANNA, SHOP, 4_000), "created", "these funds were not on hold");
     let mut bank = bank.restored();
     bank.close_through("2026-02-10");
     assert_eq!(bank.balance(ANNA), 90_000);
@@ -322,13 +322,13 @@ fn customer_state_applies_to_accounts_outside_the_record() {
     let mut bank = bank.restored();
     let payment = bank.transfer(DOLLARS, BANK_DOLLARS, 5);
     assert_eq!(bank.send(&[payment]), ["customer_may_not_pay"]);
-    assert_eq!(bank.pay(BANK_DOLLARS, DOLLARS, 5), "created", "she is paid");
+    assert_eq!(bank.pay(BANK_DOLLARS, DOLLARS, 5), "created", "incoming payments are allowed");
     let payment = bank.last_id;
     let reversal = bank.transfer(DOLLARS, BANK_DOLLARS, 5);
     let reversal = Transfer { id: reversal_id(TransferId::new(payment)), user_data_128: payment, ..reversal };
-    assert_eq!(bank.send(&[reversal]), ["created"], "the bank takes back what it paid");
+    assert_eq!(bank.send(&[reversal]), ["created"], "the bank can reverse its own payment");
     assert_eq!(bank.agree(ANNA, record(CustomerState::Active, Some(1))), "created");
-    assert_eq!(bank.pay(DOLLARS, BANK_DOLLARS, 5), "created", "the limit is one in yuan");
+    assert_eq!(bank.pay(DOLLARS, BANK_DOLLARS, 5), "created", "the limit applies only to yuan");
 }
 
 #[test]
@@ -380,7 +380,7 @@ fn atomic_operation_is_reversed_only_as_a_whole() {
         assert_eq!(bank.send(&[reversal(payment, TransferFlags::NONE)]), ["takes_back_a_part"]);
     }
     let both = [reversal(&legs[1], TransferFlags::NONE), reversal(&legs[0], TransferFlags::NONE)];
-    assert_eq!(bank.send(&both), ["takes_back_a_part"; 2], "both, but each by itself");
+    assert_eq!(bank.send(&both), ["takes_back_a_part"; 2], "both legs, but not linked");
     let chain = [reversal(&legs[1], TransferFlags::LINKED), reversal(&legs[0], TransferFlags::NONE)];
     assert_eq!(bank.send(&chain), ["created"; 2]);
     assert_eq!((bank.balance(ANNA), bank.balance(DOLLARS)), (100_000, 100_000));

@@ -9,7 +9,7 @@
 //! Table row format: n, due date, principal, interest, fees, penalties | due, paid, paid early, paid late,
 //! outstanding.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::Behaviour;
 use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
@@ -36,7 +36,7 @@ fn fields<'a>(tokens: &[&'a str]) -> BTreeMap<&'a str, &'a str> {
 }
 
 fn day(text: &str) -> Day {
-    Day::parse(text).unwrap_or_else(|| panic!("{text} is not a day"))
+    Day::parse(text).unwrap_or_else(|| panic!("{text} is not a valid date"))
 }
 
 fn money(text: &str) -> Money {
@@ -247,7 +247,7 @@ fn published_scenarios_match_to_the_cent() {
     let mut paths: Vec<PathBuf> =
         std::fs::read_dir(&dir).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.sort();
-    assert!(!paths.is_empty(), "there are lives to tell");
+    assert!(!paths.is_empty(), "no scenario files found");
     let mut failures = 0;
     for path in &paths {
         let text = std::fs::read_to_string(path).unwrap();
@@ -258,5 +258,5 @@ fn published_scenarios_match_to_the_cent() {
             eprintln!("== {name}: {}\n{}", text.lines().next().unwrap_or(""), mismatches.join("\n"));
         }
     }
-    assert_eq!(failures, 0, "of {} lives", paths.len());
+    assert_eq!(failures, 0, "failures among {} scenarios", paths.len());
 }

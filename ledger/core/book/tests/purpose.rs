@@ -70,7 +70,7 @@ impl Bank {
         let command = AgreementCommand::Orders(vec![order]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command.encode())) else {
-            panic!("another answer")
+            panic!("unexpected reply")
         };
         outcomes[0].status
     }
@@ -81,7 +81,7 @@ impl Bank {
 
     fn send(&mut self, transfers: &[Transfer]) -> Vec<Paid> {
         let Reply::Transfers(outcomes) = self.apply(&Command::CreateTransfers(transfers)) else {
-            panic!("another answer")
+            panic!("unexpected reply")
         };
         outcomes.iter().map(|outcome| outcome.status).collect()
     }
@@ -145,14 +145,14 @@ fn special_fund_pays_listed_payees_and_returns_the_remainder() {
     assert_eq!(bank.pay(FUND, SUPPLIER, 40_000), Paid::Created);
     assert_eq!(bank.pay(FUND, STAFF, 10_001), Paid::ExceedsDayMax);
     assert_eq!(bank.pay(FUND, STAFF, 10_000), Paid::Created);
-    assert_eq!(bank.pay(CASINO, FUND, 0), Paid::Created, "what comes in is free");
+    assert_eq!(bank.pay(CASINO, FUND, 0), Paid::Created, "incoming payments are unrestricted");
     bank.close_through(day("2026-03-02"));
     let mut bank = bank.restored();
-    assert_eq!(bank.pay(FUND, STAFF, 20_000), Paid::Created, "another day");
+    assert_eq!(bank.pay(FUND, STAFF, 20_000), Paid::Created, "the daily limit resets on a new day");
     bank.close_through(day("2026-12-30"));
     assert_eq!(bank.balance(FUND), 30_000);
     bank.close_through(day("2026-12-31"));
-    assert_eq!((bank.balance(FUND), bank.balance(STAFF)), (0, 30_000), "the rest went back");
+    assert_eq!((bank.balance(FUND), bank.balance(STAFF)), (0, 30_000), "the remainder was returned");
     assert_eq!(bank.pay(BANK, FUND, 5), Paid::Created);
     assert_eq!(bank.pay(FUND, STAFF, 5), Paid::OutsideDatesOfRule);
     assert_eq!(bank.agree(AgreementAction::EndRule), Status::Created);
@@ -182,7 +182,7 @@ fn held_funds_join_the_remainder_only_after_release() {
         assert_eq!(bank.balance(FUND), 0);
         assert_eq!(bank.pay(BANK, FUND, 5), Paid::Created);
         bank.close_through(day("2027-01-08"));
-        assert_eq!(bank.balance(FUND), 5, "what comes later is not the rest");
+        assert_eq!(bank.balance(FUND), 5, "later credits are not part of the remainder");
     }
 }
 
@@ -199,7 +199,7 @@ fn reservations_and_chains_count_as_spending_until_released() {
         bank.transfer(FUND, STAFF, 600, TransferFlags::LINKED),
         bank.transfer(FUND, STAFF, 401, TransferFlags::NONE),
     ];
-    assert_eq!(bank.send(&chain), [Paid::LinkedEventFailed, Paid::ExceedsTotalMax], "seen through the chain");
+    assert_eq!(bank.send(&chain), [Paid::LinkedEventFailed, Paid::ExceedsTotalMax], "earlier transfers of the chain count");
     let reserved = bank.transfer(FUND, STAFF, 1_000, TransferFlags::PENDING);
     assert_eq!(bank.send(&[reserved]), [Paid::Created]);
     assert_eq!(bank.pay(FUND, STAFF, 1), Paid::ExceedsTotalMax);
@@ -210,7 +210,7 @@ fn reservations_and_chains_count_as_spending_until_released() {
     };
     let part = Transfer { ledger: LedgerCode::default(), code: Code::default(), ..part };
     assert_eq!(bank.send(&[part]), [Paid::Created]);
-    assert_eq!(bank.pay(FUND, STAFF, 701), Paid::ExceedsTotalMax, "700 came back");
+    assert_eq!(bank.pay(FUND, STAFF, 701), Paid::ExceedsTotalMax, "700 was released");
     assert_eq!([bank.pay(FUND, STAFF, 1), bank.pay(FUND, STAFF, 1)], [Paid::Created; 2]);
     assert_eq!(bank.pay(FUND, STAFF, 1), Paid::ExceedsPaymentsMax);
 }
@@ -230,14 +230,14 @@ fn hold_blocks_debits_but_not_credits() {
         Status::Created
     );
     assert_eq!(bank.pay(BANK, FUND, 500), Paid::Created);
-    assert_eq!(bank.pay(FUND, STAFF, 1), Paid::ExceedsHolds, "the whole account");
+    assert_eq!(bank.pay(FUND, STAFF, 1), Paid::ExceedsHolds, "the entire account is on hold");
     for reference in [5, 6] {
         assert_eq!(bank.agree(release(reference, 0, None)), Status::Created);
     }
     assert_eq!(bank.agree(release(5, 0, None)), Status::HoldNotFound);
     assert_eq!(bank.pay(FUND, STAFF, 99_500), Paid::Created);
     let slot = bank.book.accounts().slot_of(FUND).unwrap();
-    assert_eq!(bank.book.purposes().get(slot), None, "nothing is left beside the account");
+    assert_eq!(bank.book.purposes().get(slot), None, "no restrictions remain on the account");
 }
 
 fn release(reference: u128, remaining: u128, by: Option<AccountId>) -> AgreementAction {
@@ -258,12 +258,12 @@ fn joint_hold_needs_matching_approvals() {
     assert_eq!(bank.agree(release(5, 50_000, tenant)), Status::Exists);
     let mut bank = bank.restored();
     assert_eq!(bank.agree(release(5, 40_000, landlord)), Status::Created);
-    assert_eq!(bank.pay(FUND, STAFF, 10_001), Paid::ExceedsHolds, "they do not agree");
+    assert_eq!(bank.pay(FUND, STAFF, 10_001), Paid::ExceedsHolds, "the parties approved different amounts");
     assert_eq!(bank.agree(release(5, 50_000, landlord)), Status::Created);
     assert_eq!(
         bank.agree(release(5, 50_000, landlord)),
         Status::Exists,
-        "sent again, it releases nothing more"
+        "a retry releases nothing more"
     );
     assert_eq!(bank.pay(FUND, STAFF, 50_001), Paid::ExceedsHolds);
     assert_eq!(bank.pay(FUND, STAFF, 50_000), Paid::Created);
@@ -321,7 +321,7 @@ fn customer_limits_apply_to_all_accounts() {
     let second = AccountId::new(7 << 64 | 2);
     let (ledger, code) = (LedgerCode::new(156), Code::new(2));
     bank.apply(&Command::CreateAccounts(&[Account { id: second, ledger, code, ..Account::default() }]));
-    assert_eq!(bank.pay(FUND, second, 6_500), Paid::Created, "his own money moves freely");
+    assert_eq!(bank.pay(FUND, second, 6_500), Paid::Created, "transfers between own accounts are unrestricted");
     assert_eq!(bank.pay(second, SUPPLIER, 6_000), Paid::Created);
     assert_eq!(bank.pay(FUND, SUPPLIER, 4_001), Paid::ExceedsCustomerDayMax);
     let chain = [
@@ -332,9 +332,9 @@ fn customer_limits_apply_to_all_accounts() {
     let mut bank = bank.restored();
     assert_eq!(bank.pay(FUND, SUPPLIER, 4_000), Paid::Created);
     bank.close_through(day("2026-03-02"));
-    assert_eq!(bank.pay(FUND, SUPPLIER, 10_000), Paid::Created, "another day");
+    assert_eq!(bank.pay(FUND, SUPPLIER, 10_000), Paid::Created, "the daily limit resets on a new day");
     bank.close_through(day("2026-03-03"));
-    assert_eq!(bank.pay(second, SUPPLIER, 5_501), Paid::ExceedsCustomerOwedMax, "it holds 500");
+    assert_eq!(bank.pay(second, SUPPLIER, 5_501), Paid::ExceedsCustomerOwedMax, "the account's balance is 500");
     assert_eq!(bank.pay(FUND, SUPPLIER, 5_601), Paid::ExceedsCustomerYearMax);
     // The two accounts total 80,000. Incoming payments may raise that to 150,000.
     assert_eq!(bank.pay(BANK, FUND, 70_001), Paid::ExceedsCustomerBalanceMax);

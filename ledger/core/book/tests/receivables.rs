@@ -64,7 +64,7 @@ impl Bank {
         loop {
             let command = LoanCommand::DayEnd { through, loans_max: 1 }.encode();
             let Reply::Loans(LoanReply::DayEnd(step)) = self.apply(&Command::Loans(&command)) else {
-                panic!("another answer")
+                panic!("unexpected reply")
             };
             if step.is_done {
                 return;
@@ -92,7 +92,7 @@ impl Bank {
         let command = AgreementCommand::Orders(vec![submit]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command.encode())) else {
-            panic!("another answer")
+            panic!("unexpected reply")
         };
         outcomes[0].status
     }
@@ -143,7 +143,7 @@ impl Bank {
             restore.page(table.number(), *page, bytes).unwrap();
         }
         let book = restore.finish().unwrap();
-        assert_eq!(serialized_receivables(&book), serialized_receivables(&self.book), "a checkpoint keeps all of a receivable");
+        assert_eq!(serialized_receivables(&book), serialized_receivables(&self.book), "a checkpoint preserves all receivable state");
         Self { book, ..self }
     }
 }
@@ -231,7 +231,7 @@ proptest! {
         bank.close_through(due_on);
         let owed: u128 = amounts.iter().sum();
         let after: u128 = FIRMS.iter().map(|firm| bank.balance(*firm)).sum();
-        prop_assert_eq!(after - before, funded.min(owed), "the buyer pays what it has, and nobody else loses any");
+        prop_assert_eq!(after - before, funded.min(owed), "the buyer pays as much as it has, and no other account loses money");
         let outstanding: u128 = (1..=count).map(|claim| bank.book.receivable(claim).unwrap().outstanding.get()).sum();
         prop_assert_eq!(outstanding, owed - funded.min(owed));
         prop_assert_eq!(bank.book.receivables().faults(), Vec::<String>::new());
@@ -240,7 +240,7 @@ proptest! {
         bank.close_through(day("2026-05-02"));
         for claim in 1..=count {
             let view = bank.book.receivable(claim).unwrap();
-            prop_assert_eq!((view.outstanding.get(), view.holdings.len()), (0, 0), "all is paid in the end");
+            prop_assert_eq!((view.outstanding.get(), view.holdings.len()), (0, 0), "everything is eventually paid");
         }
         prop_assert_eq!(bank.balance(BUYER), funded + outstanding - owed);
     }
@@ -275,7 +275,7 @@ fn cross_shard_sale_reserves_the_part_until_paid() {
     assert_eq!(bank.submit(BUYER, 1, sell(unknown)).name(), "holder_account_not_found");
     let first = Passing { is_elsewhere: true, ..bank.assignment(FIRMS[0], remote, 20_000) };
     assert_eq!(bank.submit(BUYER, 1, sell(first)).name(), "created");
-    assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[0], 50_000)]), "no claim without money");
+    assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[0], 50_000)]), "the part is not assigned before it is paid for");
     let too_large = bank.assignment(FIRMS[0], FIRMS[1], 30_001);
     assert_eq!(bank.submit(BUYER, 1, ReceivableAction::Pass(too_large)).name(), "exceeds_holding");
     let due = bank.book.receivable_payments(9);
@@ -322,7 +322,7 @@ fn recourse_follows_the_assignment_chain() {
     assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[1], 9_000)]));
     assert_eq!((bank.balance(FIRMS[2]), bank.balance(FIRMS[1])), (109_000, 91_000));
     bank.close_through(day("2026-05-02"));
-    assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[0], 9_000)]), "nobody answers to the supplier");
+    assert_eq!(bank.holdings(1), BTreeMap::from([(FIRMS[0], 9_000)]), "the supplier has no further recourse");
     let view = bank.book.receivable(1).unwrap();
     assert_eq!((view.days_past_due, view.class.name()), (3, "special_mention"));
     assert_eq!(bank.balance(FIRMS[0]), 91_000);
@@ -353,7 +353,7 @@ fn late_payment_incurs_agreed_penalty_interest() {
     assert_eq!(
         bank.book.receivable(1).unwrap().outstanding,
         Amount::new(9_000),
-        "on the day it is due nothing comes on top"
+        "no penalty interest accrues on the due date"
     );
     bank.close_through(day("2026-05-09"));
     let before = FIRMS.map(|firm| bank.balance(firm));

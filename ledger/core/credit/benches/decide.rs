@@ -41,11 +41,11 @@ fn rows(decider: &Decider, rng: &mut SampleRng) -> Result<Vec<Features>, Vec<Inv
 fn decide(criterion: &mut Criterion) {
     let mut rng = SampleRng::new(7);
     let text = model(&mut rng, FEATURES, TREES);
-    let model = Model::read(text.as_bytes()).expect("a whole model");
-    let policy = Policy::read(POLICY).expect("a whole policy");
-    let decider = Decider::new(policy, |_| Ok(model.clone())).expect("they fit");
-    let scorer = Scorer::new(model, decider.schema()).expect("its own schema");
-    let rows = rows(&decider, &mut rng).expect("all features");
+    let model = Model::read(text.as_bytes()).expect("the model must be valid");
+    let policy = Policy::read(POLICY).expect("the policy must be valid");
+    let decider = Decider::new(policy, |_| Ok(model.clone())).expect("the policy must match the model");
+    let scorer = Scorer::new(model, decider.schema()).expect("the schema was built from this model");
+    let rows = rows(&decider, &mut rng).expect("all features are supplied");
     let mut scratch = Scratch::default();
 
     let mut group = criterion.benchmark_group("decide");
@@ -59,7 +59,7 @@ fn decide(criterion: &mut Criterion) {
     });
     group.bench_function("whole decision", |bencher| {
         bencher.iter(|| {
-            let features = next.next().expect("an endless row");
+            let features = next.next().expect("a cycled iterator never ends");
             let request = Request { subject: Some("77"), ..Request::new(features) };
             black_box(decider.decide(&request, &mut scratch));
         });

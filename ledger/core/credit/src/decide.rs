@@ -186,15 +186,15 @@ impl Decider {
         let features = std::iter::once(&champion).chain(&challenger).map(Model::features);
         let schema = Schema::of(features).map_err(|error| FileError::field("model", error.to_string()))?;
         if let Some(name) = policy.reason_texts.keys().find(|name| schema.index_of(name).is_none()) {
-            return Err(FileError::field(format!("words.{name}"), "no model asks for this feature"));
+            return Err(FileError::field(format!("words.{name}"), "no model uses this feature"));
         }
         let shared = policy.sources.iter().flat_map(|source| &source.features);
         if let Some(name) = shared.into_iter().find(|name| schema.index_of(name).is_none()) {
-            return Err(FileError::field("sources.features", format!("no model asks for '{name}'")));
+            return Err(FileError::field("sources.features", format!("no model uses '{name}'")));
         }
         let bind = |model| {
             Scorer::new(model, &schema)
-                .ok_or_else(|| FileError::field("model", "asks for features that are not in the schema"))
+                .ok_or_else(|| FileError::field("model", "uses features that are not in the schema"))
         };
         let (champion, challenger) = (bind(champion)?, challenger.map(bind).transpose()?);
         Ok(Decider { policy, schema, champion, challenger })

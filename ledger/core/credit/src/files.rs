@@ -13,7 +13,7 @@ pub fn open_model(path: &Path) -> Result<Model, FileError> {
     let model = Model::read(&read(path)?)?;
     let expected_hash = path.file_stem().and_then(|stem| FileHash::parse(stem.to_str()?));
     if expected_hash.is_some_and(|expected_hash| expected_hash != model.hash()) {
-        let message = format!("the file was changed: it is named by its hash, but now has {}", model.hash());
+        let message = format!("the file was modified: it is named after its hash, but its hash is now {}", model.hash());
         return Err(FileError::file(message));
     }
     Ok(model)
@@ -57,7 +57,7 @@ fn find_by_hash(directory: &Path, hash: FileHash) -> Result<PathBuf, FileError> 
         FileError::field(
             "model",
             format!(
-                "no file in {} is named {name}; `fen model check FILE --keep FOLDER` makes one",
+                "no file in {} is named {name}; create it with `fen model check FILE --keep FOLDER`",
                 directory.display()
             ),
         )
@@ -70,5 +70,5 @@ fn read(path: &Path) -> Result<Vec<u8>, FileError> {
     if usize::try_from(size).is_ok_and(|size| size <= FILE_BYTES_MAX) {
         return std::fs::read(path).map_err(read_error);
     }
-    Err(FileError::file(format!("has {size} bytes; at most {FILE_BYTES_MAX} are read")))
+    Err(FileError::file(format!("has {size} bytes; the limit is {FILE_BYTES_MAX}")))
 }

@@ -156,7 +156,7 @@ fn to_u32(size: usize) -> u32 {
     u32::try_from(size).unwrap_or(END)
 }
 
-#[allow(clippy::as_conversions, reason = "a u32 fits a usize wherever Fen runs")]
+#[allow(clippy::as_conversions, reason = "a u32 fits in a usize on every platform that Fen supports")]
 const fn index(node_index: u32) -> usize {
     node_index as usize
 }

@@ -48,7 +48,7 @@ pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileError> {
     let mut trees = 0;
     while lines.peek().is_some_and(|line| line.text.starts_with("Tree=")) {
         if trees == TREES_MAX {
-            return Err(FileError::file(format!("it has more than {TREES_MAX} trees, which is the most")));
+            return Err(FileError::file(format!("the model exceeds the limit of {TREES_MAX} trees")));
         }
         tree::read(&mut lines, &mut forest, &mut categorical_use)?;
         trees += 1;
@@ -77,19 +77,19 @@ pub(crate) fn read(text: &str) -> Result<LightGbmFile, FileError> {
 fn check_complete(lines: &NumberedLines, trees: usize, header: &LightGbmHeader) -> Result<(), FileError> {
     if header.trees.is_some_and(|declared| declared != trees) {
         let declared = header.trees.unwrap_or_default();
-        let message = format!("the file is cut off or changed: {declared} trees are stated, {trees} are there");
+        let message = format!("the file is truncated or modified: it declares {declared} trees but contains {trees}");
         return Err(FileError::field("tree_sizes", message));
     }
     if trees == 0 {
-        return Err(FileError::file("it has no trees"));
+        return Err(FileError::file("the model has no trees"));
     }
     let is_end = |text: &str| text == "end of trees" || text.starts_with("feature importances");
     match lines.peek() {
         Some(line) if is_end(line.text) => Ok(()),
         Some(line) => {
-            Err(FileError::at(line.number, "", format!("'{}' is not a part of a tree", excerpt(line.text))))
+            Err(FileError::at(line.number, "", format!("'{}' is not part of a tree", excerpt(line.text))))
         }
-        None => Err(FileError::file("the file is cut off behind its last tree")),
+        None => Err(FileError::file("the file is truncated after its last tree")),
     }
 }
 
@@ -102,7 +102,7 @@ fn excerpt(text: &str) -> String {
 fn read_trailer<'t>(lines: &mut NumberedLines<'t>, version: &str) -> Result<Option<(usize, &'t str)>, FileError> {
     const KEY: &str = "pandas_categorical:";
     let truncated =
-        || Err(FileError::file("the file is cut off behind its trees, where categories may be listed"));
+        || Err(FileError::file("the file is truncated after its trees, where categories may be listed"));
     // Not every release that wrote v2 included the parameters.
     let (mut has_end, mut pandas_categories) = (version == "v2", None);
     while let Some(line) = lines.next() {
@@ -122,7 +122,7 @@ fn read_trailer<'t>(lines: &mut NumberedLines<'t>, version: &str) -> Result<Opti
 /// Assigns the pandas category values to the categorical features.
 fn name_categories(line: usize, json: &str, features: &mut [Feature]) -> Result<(), FileError> {
     let lists: Option<Vec<Vec<&RawValue>>> = serde_json::from_str(json).map_err(|_| {
-        FileError::at(line, "pandas_categorical", "the file is cut off, or this is not a list of lists")
+        FileError::at(line, "pandas_categorical", "the file is truncated, or this is not a list of lists")
     })?;
     let lists = lists.unwrap_or_default();
     if lists.is_empty() {
@@ -132,8 +132,8 @@ fn name_categories(line: usize, json: &str, features: &mut [Feature]) -> Result<
     let categorical: Vec<&mut Feature> = categorical.collect();
     if categorical.len() != lists.len() {
         let message = format!(
-            "{} columns have categories, but {} features are categorical, so it is not known which are which; \
-             train with codes in place of ordered or constant categories",
+            "{} columns have categories, but {} features are categorical, so they cannot be matched; \
+             train with codes instead of ordered or constant categories",
             lists.len(),
             categorical.len()
         );

@@ -54,7 +54,7 @@ impl Model {
     /// Parses a scorecard (TOML) or the text format that `LightGBM` saves.
     pub fn read(bytes: &[u8]) -> Result<Model, FileError> {
         if bytes.len() > FILE_BYTES_MAX {
-            let message = format!("the file has {} bytes; at most {FILE_BYTES_MAX} are read", bytes.len());
+            let message = format!("the file has {} bytes; the limit is {FILE_BYTES_MAX}", bytes.len());
             return Err(FileError::file(message));
         }
         let hash = FileHash::of(bytes);
@@ -66,7 +66,8 @@ impl Model {
             return Ok(Model { hash, name: None, features, body });
         }
         if text.trim_start().starts_with('{') {
-            let message = "this is JSON; a LightGBM model is saved as text by save_model, a scorecard is TOML";
+            let message = "this file is JSON; expected a LightGBM model saved as text by save_model, or a \
+                 scorecard in TOML";
             return Err(FileError::file(message));
         }
         if text.trim().is_empty() {
@@ -136,7 +137,7 @@ pub(crate) fn text(bytes: &[u8]) -> Result<Cow<'_, str>, FileError> {
         let location = location.and_then(|(line, message)| Some((line.parse().ok()?, message)));
         let (line, message) = location.unwrap_or((1, &error_text));
         let is_text = !bytes.iter().take(512).any(|byte| matches!(byte, 0..9 | 14..32));
-        let pickled = "this is not text in UTF-8; a pickled model must be saved with save_model";
+        let pickled = "this is not UTF-8 text; a pickled model must be saved with save_model";
         FileError::at(line, "", if is_text { message } else { pickled })
     })
 }

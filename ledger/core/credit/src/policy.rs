@@ -252,12 +252,12 @@ impl Policy {
         let text = &*crate::model::text(bytes)?;
         let file: PolicyConfig = toml::from_str(text).map_err(|error| FileError::toml(text, &error))?;
         let Some(currency) = Currency::from_number(file.ledger) else {
-            let message = format!("{} is not a currency of ISO 4217, as 156 is for the yuan", file.ledger);
+            let message = format!("{} is not an ISO 4217 currency number, such as 156 for the yuan", file.ledger);
             return Err(FileError::field("ledger", message));
         };
         let reasons = file.reasons.unwrap_or(4);
         if reasons > BANDS_MAX {
-            return Err(FileError::field("reasons", format!("at most {BANDS_MAX} are told")));
+            return Err(FileError::field("reasons", format!("must be at most {BANDS_MAX}")));
         }
         let challenger = file.challenger.map(|config| challenger(&config)).transpose()?;
         let sources = sources(file.sources)?;
@@ -292,7 +292,7 @@ impl Policy {
 fn sandbox(config: &SandboxConfig) -> Result<SandboxLimits, FileError> {
     let last_day = config.last_day.as_ref().map(|day| Day::parse(day));
     if last_day == Some(None) {
-        return Err(FileError::field("sandbox.last_day", "must be a date, as \"2026-12-31\""));
+        return Err(FileError::field("sandbox.last_day", "must be a date such as \"2026-12-31\""));
     }
     let amount = money("sandbox.amount", &config.amount)?;
     Ok(SandboxLimits { approvals: config.approvals, amount, last_day: last_day.flatten() })
@@ -303,7 +303,7 @@ fn sources(config: Vec<SourceConfig>) -> Result<Vec<FactSource>, FileError> {
     for (index, SourceConfig { name, key, purpose, features }) in config.into_iter().enumerate() {
         let reject = |field: &str, message: &str| Err(FileError::field(format!("sources[{index}].{field}"), message));
         if name.is_empty() || sources.iter().any(|source| source.name == name) {
-            return reject("name", "is empty or stands there twice");
+            return reject("name", "is empty or a duplicate");
         }
         let key = BASE64URL_NOPAD.decode(key.as_bytes()).ok().and_then(|key| key.try_into().ok());
         let Some(key) = key else {
@@ -311,7 +311,7 @@ fn sources(config: Vec<SourceConfig>) -> Result<Vec<FactSource>, FileError> {
         };
         let is_taken = |name: &String| sources.iter().any(|source| source.features.contains(name));
         if features.is_empty() || features.iter().any(is_taken) {
-            return reject("features", "are none, or one of them is another source's");
+            return reject("features", "is empty, or contains a feature of another source");
         }
         sources.push(FactSource { name, key, purpose, features });
     }
@@ -321,7 +321,7 @@ fn sources(config: Vec<SourceConfig>) -> Result<Vec<FactSource>, FileError> {
 fn challenger(config: &ChallengerConfig) -> Result<Challenger, FileError> {
     let share = config.share.as_ref().map_or(Some(Percent::ZERO), |share| Percent::parse(&share.to_string()));
     let Some(share) = share.filter(|share| !share.exceeds_hundred()) else {
-        return Err(FileError::field("challenger.share", "must be per cent, from 0 to 100"));
+        return Err(FileError::field("challenger.share", "must be a percentage from 0 to 100"));
     };
     Ok(Challenger { model: config.model.clone(), share, bands: bands("challenger.bands", &config.bands)? })
 }
@@ -331,16 +331,16 @@ fn bands(field: &str, config: &[BandConfig]) -> Result<Vec<Band>, FileError> {
         Err(FileError::field(format!("{field}[{index}]{}{name}", if name.is_empty() { "" } else { "." }), message))
     };
     if config.is_empty() || config.len() > BANDS_MAX {
-        return Err(FileError::field(field, format!("there must be 1 to {BANDS_MAX} of them")));
+        return Err(FileError::field(field, format!("must have 1 to {BANDS_MAX} bands")));
     }
     let mut bands: Vec<Band> = Vec::with_capacity(config.len());
     for (index, band) in config.iter().enumerate() {
         let is_last = index + 1 == config.len();
         let below = match &band.below {
             Some(_) if is_last => {
-                return reject(index, "below", "the last band must have none, so that every score is in one");
+                return reject(index, "below", "must be omitted in the last band, so that every score falls in a band");
             }
-            None if !is_last => return reject(index, "below", "is missing; only the last band has none"),
+            None if !is_last => return reject(index, "below", "is missing; only the last band omits it"),
             None => None,
             Some(value) => match double(&value.to_string()).ok().and_then(Points::from_f64) {
                 Some(below) => Some(below),
@@ -348,16 +348,16 @@ fn bands(field: &str, config: &[BandConfig]) -> Result<Vec<Band>, FileError> {
             },
         };
         if bands.last().is_some_and(|before| below.is_some_and(|below| before.below >= Some(below))) {
-            return reject(index, "below", "must be more than that of the band before");
+            return reject(index, "below", "must be greater than that of the previous band");
         }
         let name = |name: &str| format!("{field}[{index}].{name}");
         let limit = band.limit.as_ref().map(|limit| money(&name("limit"), limit)).transpose()?;
         if band.decision == PolicyOutcome::Approve && limit.is_none_or(Money::is_zero) {
-            return reject(index, "limit", "a band that approves must say up to which amount");
+            return reject(index, "limit", "an approving band must specify a maximum amount");
         }
         let annual_rate = band.annual_rate.as_ref().map(|rate| Percent::parse(&rate.to_string()));
         if annual_rate == Some(None) {
-            return reject(index, "annual_rate", "must be per cent a year, as \"7.2\"");
+            return reject(index, "annual_rate", "must be a percentage per year, such as \"7.2\"");
         }
         let periods_max = u32::from(PERIODS_MAX);
         if band.periods.is_some_and(|periods| periods == 0 || periods > periods_max) {
@@ -378,6 +378,6 @@ fn bands(field: &str, config: &[BandConfig]) -> Result<Vec<Band>, FileError> {
 /// Parses an amount in minor units.
 fn money(field: &str, value: &NumberOrString) -> Result<Money, FileError> {
     Money::parse(&value.to_string(), 0).filter(|money| *money <= Money::PRINCIPAL_MAX).ok_or_else(|| {
-        FileError::field(field, format!("'{value}' is not an amount in minor units, as \"20000000\""))
+        FileError::field(field, format!("'{value}' is not an amount in minor units, such as \"20000000\""))
     })
 }

@@ -92,24 +92,24 @@ impl fmt::Display for InvalidFeature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: ", self.feature)?;
         match &self.kind {
-            FeatureErrorKind::Unknown => f.write_str("no model asks for this feature"),
-            FeatureErrorKind::Absent => f.write_str("is not given; give null where it is not known"),
+            FeatureErrorKind::Unknown => f.write_str("no model uses this feature"),
+            FeatureErrorKind::Absent => f.write_str("is missing; use null if the value is unknown"),
             FeatureErrorKind::Required => f.write_str("the scorecard has no points for a missing value"),
-            FeatureErrorKind::Duplicate => f.write_str("is given twice"),
+            FeatureErrorKind::Duplicate => f.write_str("is specified twice"),
             FeatureErrorKind::NotANumber(text) => {
-                write!(f, "'{text}' is not a number; write it with digits and a point, as 1234.5")
+                write!(f, "'{text}' is not a number; use digits and a decimal point, as in 1234.5")
             }
             FeatureErrorKind::TooLarge(text) => write!(f, "'{text}' is out of range"),
             FeatureErrorKind::NotACode(text) => {
-                write!(f, "'{text}' is not a code of a category, which is a whole number")
+                write!(f, "'{text}' is not a category code, which must be an integer")
             }
             FeatureErrorKind::NotListed(text, allowed) => {
                 let first: Vec<&str> = allowed.iter().take(8).map(String::as_str).collect();
                 let ellipsis = if allowed.len() > first.len() { ", ..." } else { "" };
-                write!(f, "'{text}' is none of {}{ellipsis}", first.join(", "))
+                write!(f, "'{text}' is not one of {}{ellipsis}", first.join(", "))
             }
             FeatureErrorKind::MustBeShared(source) => {
-                write!(f, "comes in a record that '{source}' signed; give null where nothing is shared")
+                write!(f, "must come in a record signed by '{source}'; use null if nothing is shared")
             }
         }
     }
@@ -137,7 +137,7 @@ impl fmt::Display for SchemaError {
         match self {
             Self::KindMismatch(name) => write!(f, "{name}: is a number for one model and a category for another"),
             Self::TooMany(count) => {
-                write!(f, "the models ask for {count} features together; at most {FEATURES_MAX} are read")
+                write!(f, "the models require {count} features in total; at most {FEATURES_MAX} are supported")
             }
         }
     }

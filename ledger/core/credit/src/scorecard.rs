@@ -106,7 +106,7 @@ pub(crate) fn read(text: &str) -> Result<ParsedScorecard, FileError> {
         return Err(FileError::field("characteristic", "the scorecard has none"));
     }
     if file.characteristic.len() > FEATURES_MAX {
-        let message = format!("there are {}; at most {FEATURES_MAX} are read", file.characteristic.len());
+        let message = format!("there are {}; at most {FEATURES_MAX} are supported", file.characteristic.len());
         return Err(FileError::field("characteristic", message));
     }
     let base = points("scorecard.base", file.scorecard.base)?.get();
@@ -114,7 +114,7 @@ pub(crate) fn read(text: &str) -> Result<ParsedScorecard, FileError> {
     let mut characteristics = Vec::with_capacity(features.capacity());
     for fields in &file.characteristic {
         if fields.feature.is_empty() || features.iter().any(|feature| feature.name == fields.feature) {
-            let message = format!("'{}' is empty or stands there twice", fields.feature);
+            let message = format!("'{}' is empty or duplicated", fields.feature);
             return Err(FileError::field("characteristic.feature", message));
         }
         let (kind, characteristic) = fields.read()?;
@@ -150,7 +150,7 @@ impl CharacteristicFields {
                 )
             }
             (_, _) => {
-                let message = "must have either bands or values, and some of them";
+                let message = "must have either bands or values, and they must not be empty";
                 return Err(FileError::field(&self.feature, message));
             }
         };
@@ -173,19 +173,19 @@ impl CharacteristicFields {
     fn bands(&self, bands: &[Band]) -> Result<(Vec<i64>, Vec<Points>), FileError> {
         let field = format!("{}.bands", self.feature);
         let Some((last, bounded)) = bands.split_last() else {
-            return Err(FileError::field(field, "there are none"));
+            return Err(FileError::field(field, "must not be empty"));
         };
         if last.below.is_some() {
-            let message = "the last band must have no 'below', so that every number is in one";
+            let message = "the last band must have no 'below', so that every number falls in a band";
             return Err(FileError::field(field, message));
         }
         let upper_bounds: Option<Vec<f64>> = bounded.iter().map(|band| band.below).collect();
         let Some(upper_bounds) = upper_bounds.filter(|upper_bounds| upper_bounds.iter().all(|end| end.is_finite())) else {
-            return Err(FileError::field(field, "every band but the last must have 'below', a number"));
+            return Err(FileError::field(field, "every band except the last must have a numeric 'below'"));
         };
         let upper_bounds: Vec<i64> = upper_bounds.into_iter().map(|end| FeatureValue::ordered(end).key()).collect();
         if !upper_bounds.is_sorted_by(|one, next| one < next) {
-            return Err(FileError::field(field, "the ends of the bands must rise"));
+            return Err(FileError::field(field, "the band limits must be in ascending order"));
         }
         let points = bands.iter().map(|band| points(&field, band.points));
         Ok((upper_bounds, points.collect::<Result<_, _>>()?))

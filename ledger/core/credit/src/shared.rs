@@ -74,20 +74,20 @@ pub enum SharedRecordError {
 impl fmt::Display for SharedRecordError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Malformed(reason) => write!(f, "is no signed record: {reason}"),
+            Self::Malformed(reason) => write!(f, "is not a valid signed record: {reason}"),
             Self::UnknownSource(name) => write!(f, "the policy has no source '{name}'"),
             Self::Signature(name) => {
-                write!(f, "the signature is not that of '{name}', or the record was changed")
+                write!(f, "the signature is not from '{name}', or the record was modified")
             }
             Self::OtherCustomer(name) => write!(f, "is about '{name}', not about the customer of this case"),
             Self::OtherPurpose(name) => {
-                write!(f, "the consent is for '{name}', not for what the policy asks")
+                write!(f, "the consent is for '{name}', not for the purpose that the policy requires")
             }
             Self::Expired(day) => {
-                write!(f, "the consent ended on {day}; leave the record out, or ask for a new one")
+                write!(f, "the consent expired on {day}; omit the record or request a new one")
             }
             Self::Feature(name) => {
-                write!(f, "tells '{name}', which the policy does not take from this source")
+                write!(f, "contains '{name}', which the policy does not accept from this source")
             }
         }
     }
@@ -144,10 +144,10 @@ pub fn verify_record(
     }
     let parts: Vec<&str> = record.split('.').collect();
     let (Some((signed, _)), &[header, claims, signature]) = (record.rsplit_once('.'), &parts[..]) else {
-        return Err(malformed("it has not three parts with points between them"));
+        return Err(malformed("it does not have three dot-separated parts"));
     };
     let bytes = |part: &str| {
-        BASE64URL_NOPAD.decode(part.as_bytes()).map_err(|_| malformed("a part is not in base64url"))
+        BASE64URL_NOPAD.decode(part.as_bytes()).map_err(|_| malformed("a part is not valid base64url"))
     };
     let header: TokenHeader =
         serde_json::from_slice(&bytes(header)?).map_err(|error| malformed(&error.to_string()))?;

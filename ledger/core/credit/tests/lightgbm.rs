@@ -1,6 +1,6 @@
 //! Tests against models trained by `LightGBM` and rows that it scored. `check/models.py` generates both.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod common;
 
@@ -22,7 +22,7 @@ fn scores_match_lightgbm() {
         let rows = score_rows(&model, &table);
         assert_eq!(rows.len(), 80, "{path:?}");
         for (position, (actual, expected)) in rows.iter().enumerate() {
-            assert!((actual - expected).abs() < 1e-7, "{path:?}, row {}: {actual}, not {expected}", position + 1);
+            assert!((actual - expected).abs() < 1e-7, "{path:?}, row {}: got {actual}, expected {expected}", position + 1);
         }
         models += 1;
     }

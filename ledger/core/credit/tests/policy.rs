@@ -1,6 +1,6 @@
 //! Tests of policies built on scorecards: decisions, their reasons, and invalid input.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod common;
 
@@ -154,7 +154,7 @@ fn challenger_shadows_or_decides_its_share() {
         half.decide(&request, &mut Scratch::default()).outcome == PolicyOutcome::Refer
     });
     let count = challenged.count();
-    assert!((200..300).contains(&count), "{count} of 1,000, not about 250");
+    assert!((200..300).contains(&count), "{count} of 1,000, expected about 250");
 }
 
 #[test]

@@ -258,7 +258,7 @@ mod tests {
         let later = DepositTerms { changes: vec![change("2026-02-01", 0)], ..terms.clone() };
         let calculator = Accruing { terms: &terms };
         assert!(calculator.goes_on_as(&later, day("2026-02-01")));
-        assert!(!calculator.goes_on_as(&later, day("2026-02-02")), "it changes a day that is over");
+        assert!(!calculator.goes_on_as(&later, day("2026-02-02")), "the change affects a past day");
         assert!(!calculator.goes_on_as(&DepositTerms::simple(AnnualRate::ZERO), day("2026-02-01")));
         let moved = DepositTerms { changes: vec![change("2026-02-01", 5)], ..terms };
         let calculator = Accruing { terms: &moved };

@@ -126,7 +126,7 @@ mod tests {
         assert_eq!(compound(-10_000, 10_000, 365), "none");
         assert_eq!(compound(1, 0, 365), "none");
         assert_eq!(compound(10_000, 10_000, 1), "none");
-        assert_eq!(compound(1, 20_000, 365), "0.01", "a half goes up");
+        assert_eq!(compound(1, 20_000, 365), "0.01", "a half rounds up");
         assert_eq!(compound(12_000, 100_000, 730), "5.83");
         assert_eq!(AnnualYield::simple(12_000, average(100_000, 731), 730).unwrap().to_string(), "6.00");
         assert_eq!(AnnualYield::simple(-50, average(10_000, 365), 365).unwrap().to_string(), "-0.50");

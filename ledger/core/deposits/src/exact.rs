@@ -64,7 +64,7 @@ mod tests {
         adjusted.add_sum(&lowest, false);
         assert_eq!(adjusted.total(), BigInt::from(i128::MAX) * 3 - i128::MIN);
         adjusted.add_sum(&lowest, true);
-        assert_eq!(adjusted, sum, "the same sum, whatever way it went");
+        assert_eq!(adjusted, sum, "equal sums compare equal regardless of representation");
         adjusted.add_sum(&sum, false);
         assert_eq!(adjusted, ExactInterest::default());
         adjusted.add_big(BigInt::from(7));

@@ -193,7 +193,7 @@ mod tests {
         };
         assert_eq!(round("0.01", 1_449, 1_000), 1);
         assert_eq!(round("0.001", 1_449, 1_000), 1);
-        assert_eq!(round("0.001", 1_450, 1_000), 2, "1.45 cents are 0.015 first, then 0.02");
+        assert_eq!(round("0.001", 1_450, 1_000), 2, "1.45 cents rounds to 0.015 first, then to 0.02");
         assert_eq!(round("0.01", -1_500, 1_000), -2);
         assert_eq!(round("1", 14_950, 100), 100);
         assert_eq!(round("0.05", 3, 1), 5);

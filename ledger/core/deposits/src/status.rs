@@ -19,35 +19,36 @@ pub const CHANGES_MAX: usize = 1_000;
 named! {
     /// The reason why a deposit's interest cannot be calculated, in validation order. The first that applies
     /// is returned.
-    #[allow(missing_docs, reason = "each name says its rule in words; `help` says what to do")]
+    #[allow(missing_docs, reason = "each name describes its rule, and `help` gives the remedy")]
     DepositStatus: u16, field, help {
         ThroughMustFollowOpening = 0, "through_must_follow_opened_on", "through",
-            "state the first day that earns nothing, after opened_on";
-        ClosedOutOfRange = 1, "closed_on_out_of_range", "closed_on", "let it lie after opened_on and not after through";
-        TooManyMovements = 2, "too_many_movements", "movements", "state at most 100000 movements";
+            "specify the first day that earns no interest, after opened_on";
+        ClosedOutOfRange = 1, "closed_on_out_of_range", "closed_on", "specify a date after opened_on and no later than through";
+        TooManyMovements = 2, "too_many_movements", "movements", "specify at most 100000 movements";
         MovementOutOfRange = 3, "movement_out_of_range", "movements",
-            "let each movement lie between opened_on and the day that the deposit ends";
+            "date each movement between opened_on and the deposit's end date";
         TooManyCorrections = 4, "too_many_corrections", "movements",
-            "state at most 1000 late bookings under correct_now, and 1000 withdrawals where early says what they cost";
-        MovementTooLarge = 5, "movement_too_large", "movements", "move at most 10^19 minor units at once";
-        TiersMustRise = 6, "tiers_must_rise", "tiers", "list at least one tier, each above a larger amount than the one before";
-        TooManyTiers = 7, "too_many_tiers", "tiers", "state at most 1000 tiers and 1000 changes";
+            "specify at most 1000 backdated entries under correct_now, and 1000 withdrawals if early \
+             sets a penalty";
+        MovementTooLarge = 5, "movement_too_large", "movements", "limit each movement to 10^19 minor units";
+        TiersMustRise = 6, "tiers_must_rise", "tiers", "list at least one tier, with strictly increasing thresholds";
+        TooManyTiers = 7, "too_many_tiers", "tiers", "specify at most 1000 tiers and 1000 changes";
         ChangesMustRise = 8, "changes_must_rise", "changes", "list each day once, in order";
-        LastDayOutOfRange = 9, "last_day_out_of_range", "posting.last_day", "state a day of the month from 1 to 31";
+        LastDayOutOfRange = 9, "last_day_out_of_range", "posting.last_day", "specify a day of the month from 1 to 31";
         PeriodMustEndWithMonth = 10, "period_must_end_with_month", "posting.last_day",
-            "leave it out, and post each month or less often: lowest_from_10th and half_months look at whole months";
-        WholeUnitMustNotBeZero = 11, "whole_unit_must_not_be_zero", "whole_units", "state an amount, or true for one major unit";
-        WithholdingTooLarge = 12, "withholding_too_large", "withholding.percent", "keep back at most 100 per cent";
-        TermMustNotBeZero = 13, "term_must_not_be_zero", "term", "let the deposit mature after opened_on, by 2200-12-31";
-        TermMissing = 14, "term_missing", "term", "state how long the deposit lasts, or leave after_maturity out, and of a product in the books early, too";
-        EarlyRateMissing = 15, "early_rate_missing", "early", "state annual_rate for other_rate, less for rate_cut, days for lost_days";
-        PartTooLarge = 16, "part_too_large", "early.part", "take out at most what is on deposit on closed_on";
+            "omit it, and post monthly or less often: lowest_from_10th and half_months need whole months";
+        WholeUnitMustNotBeZero = 11, "whole_unit_must_not_be_zero", "whole_units", "specify an amount, or true for one major unit";
+        WithholdingTooLarge = 12, "withholding_too_large", "withholding.percent", "withhold at most 100 per cent";
+        TermMustNotBeZero = 13, "term_must_not_be_zero", "term", "set the maturity date after opened_on and no later than 2200-12-31";
+        TermMissing = 14, "term_missing", "term", "specify the deposit's term, or omit after_maturity (and, for a ledger product, early)";
+        EarlyRateMissing = 15, "early_rate_missing", "early", "specify annual_rate for other_rate, less for rate_cut, days for lost_days";
+        PartTooLarge = 16, "part_too_large", "early.part", "withdraw at most the balance on closed_on";
         CompoundedTooOften = 17, "compounded_too_often", "compounding",
-            "post interest at least every 50 years, or compound it by the month";
-        AmountTooLarge = 18, "amount_too_large", "movements", "deposit less, for a shorter time or at a lower rate";
-        YearEndOutOfRange = 19, "year_end_out_of_range", "posting.year_ends_in", "state a month from 1 to 12";
+            "post interest at least every 50 years, or compound monthly";
+        AmountTooLarge = 18, "amount_too_large", "movements", "reduce the amount, the duration or the rate";
+        YearEndOutOfRange = 19, "year_end_out_of_range", "posting.year_ends_in", "specify a month from 1 to 12";
         HeldRatesMustRise = 20, "held_rates_must_rise", "early.held_rates", "list each number of months once, in order";
-        IntroductoryMustNotBeZero = 21, "introductory_must_not_be_zero", "introductory.months", "state for how many months it holds";
+        IntroductoryMustNotBeZero = 21, "introductory_must_not_be_zero", "introductory.months", "specify the number of months for which it applies";
     }
 }
 

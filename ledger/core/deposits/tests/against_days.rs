@@ -1,8 +1,8 @@
 //! Compares interval-based interest with a day-by-day model in exact fractions, on random terms and
 //! movements.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
-#![allow(clippy::wildcard_imports, reason = "terms name most of the crate")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+#![allow(clippy::wildcard_imports, reason = "the terms use most of the crate's types")]
 
 mod common;
 mod model;

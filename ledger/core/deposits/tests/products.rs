@@ -1,8 +1,8 @@
 //! Product features as banks publish them: withdrawals, taxes, overdrafts, posting years, early withdrawal
 //! and introductory rates. Each expected amount is derived in a comment in its test.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
-#![allow(clippy::wildcard_imports, clippy::enum_glob_use, reason = "terms name most of the crate")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+#![allow(clippy::wildcard_imports, clippy::enum_glob_use, reason = "the terms use most of the crate's types")]
 
 mod common;
 

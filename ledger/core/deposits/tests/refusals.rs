@@ -1,7 +1,7 @@
 //! Invalid deposits are rejected with a status that names the field, never with a panic.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
-#![allow(clippy::wildcard_imports, clippy::enum_glob_use, reason = "terms name most of the crate")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+#![allow(clippy::wildcard_imports, clippy::enum_glob_use, reason = "the terms use most of the crate's types")]
 
 mod common;
 

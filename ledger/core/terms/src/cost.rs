@@ -150,8 +150,8 @@ mod tests {
             "2.04"
         );
         assert_eq!(cost(&[("2026-01-01", -5), ("2026-06-01", 5)]).unwrap(), "0.00");
-        assert_eq!(cost(&[("2026-01-01", -5), ("2026-06-01", 4)]), None, "less is paid back");
-        assert_eq!(cost(&[("2026-01-01", -1), ("2026-01-02", 5)]), None, "beyond any figure");
+        assert_eq!(cost(&[("2026-01-01", -5), ("2026-06-01", 4)]), None, "less is repaid than was lent");
+        assert_eq!(cost(&[("2026-01-01", -1), ("2026-01-02", 5)]), None, "the cost exceeds the maximum");
         assert_eq!(cost(&[]), None);
     }
 

@@ -12,7 +12,7 @@ pub struct Day(i32);
 
 /// A day of the week, Monday first as in ISO 8601.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-#[allow(missing_docs, reason = "the days of the week")]
+#[allow(missing_docs, reason = "the names of the weekdays are self-explanatory")]
 pub enum Weekday {
     Monday,
     Tuesday,

@@ -100,7 +100,7 @@ macro_rules! named {
     };
     (@told $name:ident [$told:ident $($others:ident)*] $([$variant:ident $text:literal $($more:literal)*])*) => {
         impl $name {
-            #[doc = concat!("Its ", stringify!($told), ", for people.")]
+            #[doc = concat!("Its ", stringify!($told), ", as human-readable text.")]
             pub const fn $told(self) -> &'static str {
                 match self {
                     $(Self::$variant => $text,)*

@@ -176,41 +176,41 @@ impl Terms {
 named! {
     /// Reasons why terms are invalid, in validation order. The first that applies is returned. The numbers
     /// never change and are spaced by ten, so that later rules can be inserted in order.
-    #[allow(missing_docs, reason = "each name says its rule in words; `help` says what to do")]
+    #[allow(missing_docs, reason = "each name describes its rule, and `help` gives the remedy")]
     TermsStatus: u16, field, help {
-        PrincipalMustNotBeZero = 10, "principal_must_not_be_zero", "principal", "lend something";
+        PrincipalMustNotBeZero = 10, "principal_must_not_be_zero", "principal", "specify a principal greater than zero";
         PrincipalTooLarge = 20, "principal_too_large", "principal", "lend at most 10^19 minor units";
         RateTooLarge = 30, "rate_too_large", "annual_rate or daily_rate",
-            "state at most 10000 per cent a year or 100 per cent a day";
+            "specify at most 10000 percent per year or 100 percent per day";
         PeriodsOutOfRange = 40, "periods_out_of_range", "periods", "state 1 to 1200 instalments";
-        PeriodMustNotBeZero = 50, "period_must_not_be_zero", "period.every", "count at least one unit";
+        PeriodMustNotBeZero = 50, "period_must_not_be_zero", "period.every", "make the period at least one unit long";
         FirstDueMustFollowDisbursement = 60, "first_due_must_follow_disbursement", "first_due_on",
-            "let the first instalment fall due after disbursed_on";
+            "the first instalment must fall due after disbursed_on";
         DueDatesMustRise = 70, "due_dates_must_rise", "due_dates",
-            "list each day once, in order, all after disbursed_on";
+            "list each date once, in ascending order, all after disbursed_on";
         DueDateOutOfRange = 80, "due_date_out_of_range", "periods", "end the loan by 2200-12-31";
 
-        RoundingUnitMustNotBeZero = 100, "rounding_unit_must_not_be_zero", "rounding.to", "round to at least a minor unit";
+        RoundingUnitMustNotBeZero = 100, "rounding_unit_must_not_be_zero", "rounding.to", "round to at least one minor unit";
         RoundingUnitTooLarge = 110, "rounding_unit_too_large", "rounding.to", "round to at most 10^19 minor units";
         InstalmentUnitMustNotBeZero = 120, "instalment_unit_must_not_be_zero", "rounding.instalment_to",
-            "round to at least a minor unit, or leave it out";
+            "round to at least one minor unit, or omit it";
         InstalmentUnitTooLarge = 130, "instalment_unit_too_large", "rounding.instalment_to",
             "round to at most 10^19 minor units";
-        DownPaymentTooLarge = 140, "down_payment_too_large", "down_payment_percent", "pay down less than 100 per cent";
-        GraceTooLong = 150, "grace_too_long", "grace", "leave at least the last instalment without grace";
-        TooManyDraws = 160, "too_many_disbursements", "disbursements", "draw at most 360 times";
-        DrawMustNotBeZero = 170, "disbursement_must_not_be_zero", "disbursements", "draw something each time";
+        DownPaymentTooLarge = 140, "down_payment_too_large", "down_payment_percent", "specify a down payment below 100 percent";
+        GraceTooLong = 150, "grace_too_long", "grace", "end the grace period before the last instalment";
+        TooManyDraws = 160, "too_many_disbursements", "disbursements", "specify at most 360 draws";
+        DrawMustNotBeZero = 170, "disbursement_must_not_be_zero", "disbursements", "each draw must be greater than zero";
         DrawMustNotPrecedeDisbursement = 180, "disbursement_must_not_precede_disbursed_on", "disbursements",
-            "let disbursed_on be the day of the first draw";
+            "set disbursed_on to the date of the first draw";
         DrawMustPrecedeLastDue = 190, "disbursement_must_precede_last_due", "disbursements",
-            "draw before the last instalment falls due";
-        DrawsMustAddUp = 200, "disbursements_must_add_up", "disbursements", "let the draws add up to the principal";
-        TooManyFees = 210, "too_many_fees", "fees", "state at most 10000 fees";
+            "each draw must precede the last due date";
+        DrawsMustAddUp = 200, "disbursements_must_add_up", "disbursements", "the draws must add up to the principal";
+        TooManyFees = 210, "too_many_fees", "fees", "specify at most 10000 fees";
         FeeMustNotPrecedeDisbursement = 220, "fee_must_not_precede_disbursed_on", "fees",
-            "charge on or after disbursed_on";
-        FeesTooLarge = 230, "fees_too_large", "fees", "charge at most 10^19 minor units in all";
+            "date each fee on or after disbursed_on";
+        FeesTooLarge = 230, "fees_too_large", "fees", "charge at most 10^19 minor units in total";
         AmountTooLarge = 240, "amount_too_large", "principal",
-            "lend less, for a shorter time, at a lower rate or with a smaller rounding unit";
+            "reduce the principal, the term, the rate or the rounding unit";
     }
 }
 

@@ -1,6 +1,6 @@
 //! Arbitrary terms: any input produces either a schedule that adds up or a status, and never a panic.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_terms::{
     Accrual, Amortisation, Currency, Day, DayCount, Draw, Fee, FlatBase, Grace, InterestMethod, LaterDraws,

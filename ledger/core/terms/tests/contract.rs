@@ -1,6 +1,6 @@
 //! Tests of the `fen schedule` contract as interpreted here, sentence by sentence.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::common;
 

@@ -1,6 +1,6 @@
 //! The fast path agrees with the exact path whenever it returns a result.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::common;
 

@@ -6,7 +6,7 @@
 //! night before 1 January to the new year; and its cumulative loans round the two parts of a flat instalment
 //! separately and solve the level again after every repayment.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::common;
 

@@ -1,6 +1,6 @@
 //! Properties of every schedule, tested with random terms.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::common;
 

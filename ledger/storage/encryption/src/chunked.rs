@@ -47,7 +47,7 @@ impl<W: Write> EncryptedWriter<W> {
     /// Returns an error if the header cannot be written.
     pub fn new(mut inner: W, keys: Arc<Keys>) -> io::Result<Self> {
         let mut file_id = [0; FILE_ID_BYTES];
-        SystemRandom::new().fill(&mut file_id).map_err(|_| io::Error::other("the system has no randomness"))?;
+        SystemRandom::new().fill(&mut file_id).map_err(|_| io::Error::other("the system's random number generator failed"))?;
         inner.write_all(MAGIC)?;
         inner.write_all(&file_id)?;
         Ok(Self { inner, keys, file_id, number: 0, chunk: Vec::with_capacity(CHUNK_BYTES) })
@@ -133,7 +133,7 @@ impl FileContent {
         let content = length.saturating_sub(HEADER_BYTES);
         let chunk_count = content.div_ceil(SEALED_CHUNK_BYTES);
         let size = content.checked_sub(chunk_count * SEAL_OVERHEAD_BYTES).filter(|_| chunk_count > 0);
-        let size = size.ok_or_else(|| io::Error::other("it is encrypted, and cut off"))?;
+        let size = size.ok_or_else(|| io::Error::other("the encrypted file is truncated"))?;
         let mut sealed = EncryptedChunks { keys, file_id, chunk_count, cached: Mutex::default() };
         // Decrypt the last chunk now, to report truncation before any content is used.
         let last = chunk_count.saturating_sub(1);
@@ -249,7 +249,7 @@ impl Read for OwnedReader {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+    #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
     use super::*;
 
@@ -295,7 +295,7 @@ mod tests {
                 written.len().saturating_sub(usize::try_from(SEALED_CHUNK_BYTES).unwrap()).max(24),
             ] {
                 std::fs::write(&path, &written[..cut]).unwrap();
-                assert!(open(&path, &rotated_keys).is_err(), "{size} bytes, cut at {cut}");
+                assert!(open(&path, &rotated_keys).is_err(), "{size} bytes, truncated at {cut}");
             }
             let mut tampered = written.clone();
             *tampered.last_mut().unwrap() ^= 1;
@@ -303,7 +303,7 @@ mod tests {
             assert!(open(&path, &rotated_keys).is_err());
         }
         std::fs::write(&path, b"plain").unwrap();
-        let content = FileContent::open(&path, || unreachable!("nothing is encrypted")).unwrap();
+        let content = FileContent::open(&path, || unreachable!("a plaintext file needs no keys")).unwrap();
         let mut read = String::new();
         content.reader_at(2).read_to_string(&mut read).unwrap();
         assert_eq!((content.size(), read.as_str()), (5, "ain"));

@@ -17,7 +17,7 @@ const CONFIG: Configuration<LittleEndian, Fixint, Limit<BYTES_MAX>> =
 /// Encodes a table. The callback computes the checksum over the version and content.
 pub fn pack<T: Encode>(version: u8, table: &T, sum: impl Fn(&[u8]) -> [u8; 4]) -> Vec<u8> {
     let mut bytes = vec![0, 0, 0, 0, version];
-    let content = bincode::encode_to_vec(table, CONFIG).expect("a table of plain numbers can be written");
+    let content = bincode::encode_to_vec(table, CONFIG).expect("a table of plain numbers always encodes");
     bytes.extend_from_slice(&content);
     let sum = sum(&bytes[4..]);
     bytes[..4].copy_from_slice(&sum);

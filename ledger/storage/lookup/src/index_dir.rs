@@ -65,7 +65,7 @@ fn catch_sled<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, BrokenInde
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Ok(value)) => Ok(value),
         Ok(Err(error)) => Err(broken(&error)),
-        Err(_panic) => Err(broken(&"its files are damaged")),
+        Err(_panic) => Err(broken(&"its files are corrupt")),
     }
 }
 
@@ -94,7 +94,7 @@ impl OpenIndex {
     fn read_lists(mut self) -> Result<Self, BrokenIndex> {
         for indexed in &mut self.kinds {
             if let Some(list) = catch_sled(|| indexed.tree.get(LIST_KEY))? {
-                let runs = read_list(&list).ok_or_else(|| broken(&"its list of runs does not hold"))?;
+                let runs = read_list(&list).ok_or_else(|| broken(&"its run list is corrupt"))?;
                 indexed.runs = Arc::new(runs);
             }
         }
@@ -113,9 +113,9 @@ impl KindIndex {
         let (mut page, mut count) = (0, 1);
         while page < count {
             let key = page_key(run, bucket, page);
-            let value = catch_sled(|| self.tree.get(key))?.ok_or_else(|| broken(&"a page of it is missing"))?;
+            let value = catch_sled(|| self.tree.get(key))?.ok_or_else(|| broken(&"an index page is missing"))?;
             let read = read_page(&key, &value);
-            let (pages, entries) = read.ok_or_else(|| broken(&"a page of it is damaged"))?;
+            let (pages, entries) = read.ok_or_else(|| broken(&"an index page is corrupt"))?;
             entries.for_each(&mut *visit);
             (page, count) = (page + 1, pages);
         }
@@ -167,10 +167,10 @@ fn verify_runs<S: IndexSource>(runs: &[IndexRun], source: &S) -> Result<(), Feed
     let units = source.units().map_err(|error| source_error(&error))?;
     for run in runs {
         if run.last >= units {
-            return Err(broken(&"it covers more than there is").into());
+            return Err(broken(&"it covers more units than the source has").into());
         }
         if source_fingerprint(source, run.first..run.last + 1)?.is_some_and(|name| name != run.source) {
-            return Err(broken(&"it was made from other books").into());
+            return Err(broken(&"it was built from a different ledger").into());
         }
     }
     Ok(())
@@ -282,7 +282,7 @@ impl Lookup {
                 break;
             }
             let Some(name) = source_fingerprint(source, unit..unit + 1)? else {
-                return Err(source_error(&format!("unit {unit} has no name")));
+                return Err(source_error(&format!("unit {unit} has no fingerprint")));
             };
             let entries = source.entries(unit).map_err(|error| source_error(&error))?;
             let mut entries: Vec<HashedEntry> = hashed(&entries, 0).collect();

@@ -95,7 +95,7 @@ pub trait IndexSource {
 
 /// The index cannot serve queries and is being rebuilt.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
-#[error("the secondary index is being made again: {0}")]
+#[error("the secondary index is being rebuilt: {0}")]
 pub struct BrokenIndex(pub Arc<str>);
 
 /// The error that stopped an index update.

@@ -1,5 +1,5 @@
 //! Tests the index against a plain map, including with corrupt, truncated and missing files.
-#![allow(clippy::unwrap_used, reason = "a test's panic is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::{IndexEntry, IndexKind, IndexSource, Lookup, UNIT_POSITIONS, UnitFingerprint};
 use proptest::prelude::*;
@@ -30,7 +30,7 @@ impl IndexSource for Units {
     }
 
     fn entries(&self, unit: u32) -> Result<Vec<IndexEntry>, String> {
-        self.units.get(unit as usize).cloned().ok_or_else(|| format!("there is no unit {unit}"))
+        self.units.get(unit as usize).cloned().ok_or_else(|| format!("unit {unit} does not exist"))
     }
 }
 
@@ -80,7 +80,7 @@ fn check(lookup: &Lookup, units: &Units, keys: u32) {
             // Another key may have the same hash, so the index may return extra positions but never fewer.
             let returned_set: BTreeSet<u64> = returned.iter().copied().collect();
             let mut expected = units.positions(key).into_iter().filter(|position| *position < covered);
-            assert!(expected.all(|position| returned_set.contains(&position)), "key {key:x} is told short");
+            assert!(expected.all(|position| returned_set.contains(&position)), "positions of key {key:x} are missing");
             assert!(returned.is_sorted_by(|one, next| if is_reversed { one >= next } else { one <= next }));
         }
     }
@@ -144,7 +144,7 @@ fn index_of_a_different_ledger_is_rebuilt() {
     for other in [Units { ledger_tag: 1, ..units.clone() }, Units { units: units.units[..4].to_vec(), ledger_tag: 0 }] {
         wait_until_closed(directory.path());
         let lookup = Lookup::new(directory.path());
-        assert_eq!(lookup.covered(KIND), 0, "nothing is told before it was held against the books");
+        assert_eq!(lookup.covered(KIND), 0, "the index serves nothing until it is verified against the source");
         assert!(lookup.feed(KIND, &other, &|| true).is_err());
         assert!(lookup.find(KIND, 0, false).is_err());
         feed(&lookup, &other);
@@ -212,7 +212,7 @@ fn corrupt_file_is_detected_and_index_rebuilt() {
                 *byte ^= 0x40;
             }
             fs::write(directory.path().join(path.strip_prefix(origin.path()).unwrap()), bytes).unwrap();
-            assert_recovers(directory.path(), &units, 60, &format!("file {file} damaged at {offset}"));
+            assert_recovers(directory.path(), &units, 60, &format!("file {file} corrupted at offset {offset}"));
         }
     }
 }
@@ -240,6 +240,6 @@ fn index_resumes_after_a_crash_at_any_point() {
                 file.set_len(length - length / 7).unwrap();
             }
         }
-        assert_recovers(directory.path(), &units, 30, &format!("cut off at moment {snapshot_index}"));
+        assert_recovers(directory.path(), &units, 30, &format!("crash at snapshot {snapshot_index}"));
     }
 }

@@ -15,7 +15,7 @@
 //! There is one `total` line per ledger, in ascending order. The lines from `identity` on are the format's
 //! extension lines.
 
-#[allow(deprecated, reason = "programs written for release 0.2.0 know them by these names")]
+#[allow(deprecated, reason = "programs written for release 0.2.0 use these names")]
 pub use crate::released::{LedgerTotals, Sum};
 
 use crate::error::ProofError;
@@ -157,7 +157,7 @@ impl Digest {
 
     fn parse(text: &str, first_line: usize) -> Result<Self, ProofError> {
         let mut lines = TextLines::new(text, first_line);
-        let origin = lines.take("whose digest it is", |line| (!line.is_empty()).then(|| line.to_owned()))?;
+        let origin = lines.take("the digest's origin", |line| (!line.is_empty()).then(|| line.to_owned()))?;
         let size = lines.take("the number of records", leaf_count)?;
         let root = lines.take("the root, base64 of 32 bytes", hash)?;
         let identity = lines.take("`identity` and 16 hexadecimal digits", |line| {
@@ -175,7 +175,7 @@ impl Digest {
             books: None,
             totals: Vec::new(),
         };
-        let expected = "`total <ledger> <accounts> <four sums>`, by rising ledger";
+        let expected = "`total <ledger> <accounts> <four sums>`, in ascending order of ledger";
         while !lines.is_empty() {
             let allows_state_hash = digest.totals.is_empty() && digest.books.is_none();
             let last = digest.totals.last().map(|line| line.ledger);
@@ -205,7 +205,7 @@ fn parse_hex(text: &str) -> Option<[u8; 32]> {
     HEXLOWER_PERMISSIVE.decode(text.as_bytes()).ok()?.try_into().ok()
 }
 
-#[expect(clippy::option_option, reason = "no date is one of the things that the line may say")]
+#[expect(clippy::option_option, reason = "the outer None is a parse error, the inner None an absent date")]
 fn parse_date(text: &str) -> Option<Option<String>> {
     if text == "none" {
         return Some(None);

@@ -6,10 +6,10 @@ use crate::hash::TreeHash;
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum ProofError {
     /// The file's kind is unknown.
-    #[error("this is neither a digest nor a proof: its first line would say so")]
+    #[error("not a digest or a proof: the first line is not recognised")]
     UnknownKind,
     /// A line does not have the expected content.
-    #[error("line {line}: {what} is expected here")]
+    #[error("line {line}: expected {what}")]
     Malformed {
         /// The 1-based line number.
         line: usize,
@@ -17,10 +17,10 @@ pub enum ProofError {
         what: &'static str,
     },
     /// The text parses but is not in canonical form.
-    #[error("the file is not written as its format asks: an accepted file has one spelling only")]
+    #[error("the file is not in canonical form: the format allows only one encoding")]
     Spelling,
     /// A key is invalid.
-    #[error("the key is none of ours: {what}")]
+    #[error("invalid key: {what}")]
     Key {
         /// The reason why it is invalid.
         what: &'static str,
@@ -34,13 +34,13 @@ pub enum ProofError {
         found: String,
     },
     /// The signature does not match the text.
-    #[error("the signature of {name} does not hold: the digest or the signature was changed after signing")]
+    #[error("the signature of {name} is invalid: the digest or the signature was modified after signing")]
     Signature {
         /// The key's name.
         name: String,
     },
     /// The digest belongs to a ledger other than the key's.
-    #[error("the digest is of {origin}, which is not a shard of {name}, the key's ledger")]
+    #[error("the digest is for {origin}, which is not a shard of the key's ledger {name}")]
     Origin {
         /// The digest's origin.
         origin: String,
@@ -62,7 +62,7 @@ pub enum ProofError {
         size: u64,
     },
     /// The path's length does not match the tree's height.
-    #[error("the path has not as many hashes as a tree of this size asks for")]
+    #[error("the path has the wrong number of hashes for a tree of this size")]
     PathLength,
     /// The path leads to a different root.
     #[error(
@@ -103,7 +103,7 @@ pub enum ProofError {
         newer: u64,
     },
     /// The digests belong to different ledgers.
-    #[error("the digests are of two ledgers: {older} and {newer}")]
+    #[error("the digests are for different ledgers: {older} and {newer}")]
     TwoLedgers {
         /// The older digest's origin and identity.
         older: String,

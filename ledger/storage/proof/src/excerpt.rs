@@ -65,7 +65,7 @@ impl Excerpt {
         lines.take("`fen/excerpt@v1`", |line| Some(line).filter(|line| *line == KIND))?;
         let first = lines
             .take("`first` and the first record's number", |line| leaf_count(line.strip_prefix("first ")?))?;
-        let count = lines.take("`records` and how many there are", |line| {
+        let count = lines.take("`records` and the record count", |line| {
             number(line.strip_prefix("records ")?).filter(|count| (1..=NEIGHBOURS_MAX).contains(count))
         })?;
         let record = |_| lines.take("a record, base64 of 128 bytes", from_base64);

@@ -29,7 +29,7 @@ mod hash;
 #[cfg(feature = "ring")]
 pub mod note;
 mod released;
-#[cfg_attr(not(feature = "ring"), allow(dead_code, reason = "signed files alone read all of it"))]
+#[cfg_attr(not(feature = "ring"), allow(dead_code, reason = "only the signed file formats use all of this module"))]
 mod text;
 pub mod tree;
 
@@ -43,7 +43,7 @@ pub use file::{Checked, Consistency, Inclusion, RECORD_BYTES, check};
 #[cfg(feature = "ring")]
 pub use note::{PublicKey, SigningKey};
 #[cfg(feature = "ring")]
-#[allow(deprecated, reason = "programs written for release 0.2.0 know them by these names")]
+#[allow(deprecated, reason = "programs written for release 0.2.0 use these names")]
 pub use released::{LedgerTotals, Sum};
 pub use tree::TreeHash;
 

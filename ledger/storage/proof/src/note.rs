@@ -72,13 +72,13 @@ impl PublicKey {
         let text = text.trim();
         if text.starts_with(PRIVATE) {
             return Err(ProofError::Key {
-                what: "it is the private one; give the public key, and keep this one secret",
+                what: "it is a private key; supply the public key, and keep this one secret",
             });
         }
-        let message = "a public key is written <name>+<id>+<base64>, on one line";
+        let message = "a public key has the form <name>+<id>+<base64>, on one line";
         let (name, id, key) = parse_key(text).ok_or(ProofError::Key { what: message })?;
         if id != hex(key_id(name, &key)) {
-            return Err(ProofError::Key { what: "its id is not that of its name and bytes: it was changed" });
+            return Err(ProofError::Key { what: "its id does not match its name and key bytes, so it was modified" });
         }
         Ok(Self { name: name.to_owned(), key })
     }
@@ -120,7 +120,7 @@ impl SigningKey {
     pub fn generate(name: &str) -> Result<Self, ProofError> {
         let mut seed = [0; 32];
         let filled = SystemRandom::new().fill(&mut seed);
-        filled.map_err(|_| ProofError::Key { what: "the system gives no random numbers" })?;
+        filled.map_err(|_| ProofError::Key { what: "the system's random number generator failed" })?;
         Self::from_seed(name, seed)
     }
 
@@ -130,12 +130,12 @@ impl SigningKey {
     /// Returns [`ProofError::Key`] if the name is invalid.
     pub fn from_seed(name: &str, seed: [u8; 32]) -> Result<Self, ProofError> {
         if !is_valid_name(name) {
-            return Err(ProofError::Key { what: "a name is 1 to 200 bytes without blanks and pluses" });
+            return Err(ProofError::Key { what: "a name must be 1 to 200 bytes without whitespace or plus signs" });
         }
         let pair = Ed25519KeyPair::from_seed_unchecked(&seed)
-            .map_err(|_| ProofError::Key { what: "its seed is none" })?;
+            .map_err(|_| ProofError::Key { what: "its seed is invalid" })?;
         let key = pair.public_key().as_ref().try_into();
-        let key = key.map_err(|_| ProofError::Key { what: "its public key has not 32 bytes" })?;
+        let key = key.map_err(|_| ProofError::Key { what: "its public key is not 32 bytes long" })?;
         Ok(Self { public: PublicKey { name: name.to_owned(), key }, seed, pair })
     }
 
@@ -144,12 +144,12 @@ impl SigningKey {
     /// # Errors
     /// Returns [`ProofError::Key`] if the text is not a valid signing key.
     pub fn parse(text: &str) -> Result<Self, ProofError> {
-        let message = "a signing key is written PRIVATE+KEY+<name>+<id>+<base64>, on one line";
+        let message = "a signing key has the form PRIVATE+KEY+<name>+<id>+<base64>, on one line";
         let rest = text.trim().strip_prefix(PRIVATE);
         let (name, id, seed) = rest.and_then(parse_key).ok_or(ProofError::Key { what: message })?;
         let key = Self::from_seed(name, seed)?;
         if id != hex(key.public.id()) {
-            return Err(ProofError::Key { what: "its id is not that of its name and bytes: it was changed" });
+            return Err(ProofError::Key { what: "its id does not match its name and key bytes, so it was modified" });
         }
         Ok(key)
     }
@@ -169,7 +169,7 @@ impl SigningKey {
     /// # Panics
     /// Panics if the text does not end with a newline.
     pub fn sign(&self, text: &str) -> String {
-        assert!(text.ends_with('\n'), "a note's text ends with a newline");
+        assert!(text.ends_with('\n'), "a note's text must end with a newline");
         let mut signature = Vec::with_capacity(4 + SIGNATURE_BYTES);
         signature.extend_from_slice(&self.public.id());
         signature.extend_from_slice(self.pair.sign(text.as_bytes()).as_ref());
@@ -213,7 +213,7 @@ pub fn open<'a>(note: &'a str, first_line: usize, key: &PublicKey) -> Result<&'a
     let (text, lines) = (&note[..=blank], &note[blank + 2..]);
     let first = line_of(blank + 2);
     if !lines.ends_with('\n') || lines.lines().count() > SIGNATURES_MAX {
-        return Err(malformed(first, "1 to 16 signature lines, each with its newline"));
+        return Err(malformed(first, "1 to 16 signature lines, each ending with a newline"));
     }
     let mut signatures = Vec::new();
     for (line, number) in lines.lines().zip(first..) {
@@ -227,7 +227,7 @@ pub fn open<'a>(note: &'a str, first_line: usize, key: &PublicKey) -> Result<&'a
         return Err(ProofError::OtherKey { wanted: key.label(), found });
     };
     if matching.next().is_some() {
-        return Err(malformed(first, "one signature of the key, not two"));
+        return Err(malformed(first, "one signature by the key, not two"));
     }
     let verified = UnparsedPublicKey::new(&ED25519, &key.key).verify(text.as_bytes(), &signature.bytes);
     verified.map_err(|_| ProofError::Signature { name: key.name.clone() })?;

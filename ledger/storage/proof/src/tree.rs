@@ -14,7 +14,7 @@
 
 use crate::error::ProofError;
 pub use crate::hash::TreeHash;
-#[allow(deprecated, reason = "programs written for release 0.2.0 know it by this name")]
+#[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
 pub use crate::released::Head;
 use std::ops::Range;
 
@@ -35,7 +35,7 @@ pub trait Subtrees {
 
 /// Returns the largest power of two below `length`, which must be at least 2.
 fn split(length: u64) -> u64 {
-    assert!(length >= 2, "only what has two leaves is split");
+    assert!(length >= 2, "only a range of at least two leaves can be split");
     1 << (length - 1).ilog2()
 }
 
@@ -43,7 +43,7 @@ fn split(length: u64) -> u64 {
 fn range_hash<S: Subtrees>(trees: &mut S, first: u64, end: u64) -> Result<TreeHash, S::Fault> {
     let length = end - first;
     if length.is_power_of_two() {
-        assert!(first.is_multiple_of(length), "splits lead to whole subtrees at multiples of their length");
+        assert!(first.is_multiple_of(length), "a perfect subtree must start at a multiple of its length");
         return trees.whole(length.ilog2(), first >> length.ilog2());
     }
     let middle = first + split(length);
@@ -62,7 +62,7 @@ pub fn root<S: Subtrees>(trees: &mut S, size: u64) -> Result<TreeHash, S::Fault>
 /// # Panics
 /// Panics if the tree has no such leaf.
 pub fn inclusion<S: Subtrees>(trees: &mut S, index: u64, size: u64) -> Result<Vec<TreeHash>, S::Fault> {
-    assert!(index < size, "a proof is made for a leaf of the tree");
+    assert!(index < size, "the leaf must be in the tree");
     let (mut first, mut end, mut path) = (0, size, Vec::new());
     while end - first > 1 {
         let middle = first + split(end - first);
@@ -89,7 +89,7 @@ pub fn neighbours<S: Subtrees>(
     leaves: &Range<u64>,
     size: u64,
 ) -> Result<Vec<TreeHash>, S::Fault> {
-    assert!(leaves.start < leaves.end && leaves.end <= size, "a proof is made for leaves of the tree");
+    assert!(leaves.start < leaves.end && leaves.end <= size, "the range of leaves must be non-empty and within the tree");
     let (mut first, mut last, mut end, mut path) = (leaves.start, leaves.end - 1, size - 1, Vec::new());
     for level in 0_u32.. {
         if end == 0 {
@@ -112,7 +112,7 @@ pub fn neighbours<S: Subtrees>(
 /// # Panics
 /// Panics if the older tree is larger than the newer one.
 pub fn consistency<S: Subtrees>(trees: &mut S, older: u64, newer: u64) -> Result<Vec<TreeHash>, S::Fault> {
-    assert!(older <= newer, "a tree grows");
+    assert!(older <= newer, "the older tree must not be larger than the newer one");
     let mut path = Vec::new();
     if older == 0 {
         return Ok(path);
@@ -310,7 +310,7 @@ impl PerfectTree {
     /// # Panics
     /// Panics if the number of leaves is not a power of two.
     pub fn new(leaves: Vec<TreeHash>) -> Self {
-        assert!(leaves.len().is_power_of_two(), "a whole tree has a power of two of leaves");
+        assert!(leaves.len().is_power_of_two(), "the number of leaves in a perfect tree must be a power of two");
         let mut levels = vec![leaves];
         while let Some(below) = levels.last().filter(|level| level.len() > 1) {
             let above = below.chunks_exact(2).map(|pair| TreeHash::node(&pair[0], &pair[1])).collect();

@@ -1,6 +1,6 @@
 //! Tests of digest and proof files: rejections and their reasons, every single-bit flip, and arbitrary input.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_proof::digest::origin;
 use fen_proof::tree::{Subtrees, TreeHead, PerfectTree, consistency, inclusion, neighbours, root};

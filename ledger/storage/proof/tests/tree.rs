@@ -1,7 +1,7 @@
 //! Tests the tree against the definition in RFC 6962 and against the test vectors common to all
 //! implementations.
 
-#![allow(clippy::unwrap_used, reason = "a panic is a test's report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_proof::tree::{
     Subtrees, TreeHead, PerfectTree, check_consistency, check_inclusion, check_neighbours, consistency,
@@ -114,7 +114,7 @@ fn range_proofs_verify_for_all_small_trees() {
                 }
                 let mut incomplete = run(first, end);
                 incomplete.remove(incomplete.len() / 2);
-                assert!(check_neighbours(incomplete, first, size, &path, &root_hash).is_err(), "one is left out");
+                assert!(check_neighbours(incomplete, first, size, &path, &root_hash).is_err(), "a range with a missing leaf must be rejected");
                 let longer = [&path[..], &[root_hash]].concat();
                 let error = check_neighbours(run(first, end), first, size, &longer, &root_hash);
                 assert_eq!(error, Err(ProofError::PathLength));

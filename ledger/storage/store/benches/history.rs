@@ -133,7 +133,7 @@ fn segments(accounts: u32, ids: Ids) {
     let hashing = median(7, || {
         black_box(SegmentHash::of(&bytes));
     });
-    let directory = tempfile::tempdir().expect("a directory for the bench");
+    let directory = tempfile::tempdir().expect("failed to create a temporary directory");
     let disk = RealDisk::open(directory.path()).expect("a disk");
     let path = Path::new("bench.seg");
     let file = disk.create(path).expect("a file");
@@ -148,12 +148,12 @@ fn segments(accounts: u32, ids: Ids) {
     });
     let opening_balance_time = median(5, || {
         for touch in chunk.touches.iter().take(10_000) {
-            black_box(segment.opening_of(touch.slot).expect("an opening balance"));
+            black_box(segment.opening_of(touch.slot).expect("failed to read an opening balance"));
         }
     });
     println!(
-        "{accounts} accounts, {ids:?} ids: {:.1} bytes a transfer; encode {} ns, hash {} ns a transfer; \
-         one record {} ns, one opening balance {} ns",
+        "{accounts} accounts, {ids:?} ids: {:.1} bytes per transfer; encode {} ns, hash {} ns per \
+         transfer; one record {} ns, one opening balance {} ns",
         f64::from(u32::try_from(bytes.len()).expect("small")) / 65_536.0,
         nanos_per_item(encoding, CHUNK_RECORDS),
         nanos_per_item(hashing, CHUNK_RECORDS),
@@ -165,7 +165,7 @@ fn segments(accounts: u32, ids: Ids) {
 /// Seals `chunks` chunks and benchmarks queries against the journal.
 fn journal(accounts: u32, ids: Ids, chunks: u32) {
     let mut workload = Workload::new(accounts, ids);
-    let directory = tempfile::tempdir().expect("a directory for the bench");
+    let directory = tempfile::tempdir().expect("failed to create a temporary directory");
     let disk = Arc::new(RealDisk::open(directory.path()).expect("a disk"));
     let journal = Journal::open(disk.clone(), Path::new("journal")).expect("a journal");
     let mut known = Vec::new();
@@ -182,10 +182,10 @@ fn journal(accounts: u32, ids: Ids, chunks: u32) {
     }
     let records = CHUNK_RECORDS * usize::try_from(chunks).expect("small");
     let files = std::fs::read_dir(directory.path().join("journal")).expect("a directory");
-    let bytes: u64 = files.map(|file| file.expect("a file").metadata().expect("its size").len()).sum();
+    let bytes: u64 = files.map(|file| file.expect("a file").metadata().expect("failed to read the file size").len()).sum();
     println!(
-        "{accounts} accounts, {ids:?} ids, {records} transfers: {:.1} bytes a transfer, index included; \
-         seal {} ns, merge {} ns a transfer",
+        "{accounts} accounts, {ids:?} ids, {records} transfers: {:.1} bytes per transfer, index \
+         included; seal {} ns, merge {} ns per transfer",
         f64::from(u32::try_from(bytes / 1_000).expect("small")) * 1_000.0
             / f64::from(u32::try_from(records).expect("small")),
         nanos_per_item(sealing, records),
@@ -204,7 +204,7 @@ fn journal(accounts: u32, ids: Ids, chunks: u32) {
 /// transfers.
 fn page() {
     let mut workload = Workload::new(2_000, Ids::Random);
-    let directory = tempfile::tempdir().expect("a directory for the bench");
+    let directory = tempfile::tempdir().expect("failed to create a temporary directory");
     let disk = Arc::new(RealDisk::open(directory.path()).expect("a disk"));
     let journal = Journal::open(disk, Path::new("journal")).expect("a journal");
     for _ in 0..153 {
@@ -219,16 +219,16 @@ fn bench_lookups(workload: &mut Workload, journal: &Journal, known: &[TransferId
         .map(|_| TransferId::new(u128::from(workload.random()) << 64 | u128::from(workload.random())))
         .collect();
     let sequential: Vec<TransferId> = (1..8_190).map(|next| TransferId::new(workload.transfers + next)).collect();
-    for (name, ids) in [("random absent", &random), ("rising absent", &sequential)] {
-        journal.find_transfers(ids).expect("an answer");
+    for (name, ids) in [("random absent", &random), ("sequential absent", &sequential)] {
+        journal.find_transfers(ids).expect("the lookup failed");
         let lookup_time = median(9, || {
-            black_box(journal.find_transfers(ids).expect("an answer"));
+            black_box(journal.find_transfers(ids).expect("the lookup failed"));
         });
         println!("  one of 8,189 {name} ids: {} ns", nanos_per_item(lookup_time, ids.len()));
     }
     let lookup_time = median(9, || {
         for id in known {
-            black_box(journal.find_transfer(*id).expect("an answer").expect("it is there"));
+            black_box(journal.find_transfer(*id).expect("the lookup failed").expect("the transfer must exist"));
         }
     });
     println!("  one present id: {} ns", nanos_per_item(lookup_time, known.len()));
@@ -263,17 +263,17 @@ fn bench_scans(journal: &Journal, workload: &Workload) {
             black_box(found);
             count + 1
         });
-    println!("  reading all: {} ns a record", nanos_per_item(started.elapsed(), records));
+    println!("  full scan: {} ns per record", nanos_per_item(started.elapsed(), records));
     let rare = QueryFilter { user_data_64: 7, limit: 10, ..QueryFilter::default() };
     let started = Instant::now();
     let end = journal.end();
-    assert_eq!(journal.query_transfers(&rare, end).count(), 0, "no transfer has it");
-    println!("  a query that zones answer: {} us", started.elapsed().as_micros());
+    assert_eq!(journal.query_transfers(&rare, end).count(), 0, "no transfer should match");
+    println!("  a query resolved by zone maps: {} us", started.elapsed().as_micros());
 }
 
 fn main() {
     if cfg!(debug_assertions) {
-        return println!("benches run in release");
+        return println!("run benchmarks in release mode");
     }
     println!("seed 42; one thread; page cache warm; sealing syncs every file");
     // The argument `segments`, `page` or `journal` runs only that part.

@@ -100,6 +100,6 @@ mod tests {
         assert_eq!((result, disk.has_waiters()), (Some(Ok(7)), false));
         one.close();
         assert_eq!(one.retry_while_full(|_: &&str| true, || Err::<(), _>("full")), None);
-        assert!(!disk.is_closing(), "others go on waiting");
+        assert!(!disk.is_closing(), "other handles stay open");
     }
 }

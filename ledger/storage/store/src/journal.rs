@@ -219,7 +219,7 @@ impl Journal {
         match view.segments.get(wide(chunk.number)) {
             Some(Ok(segment_meta)) if segment_meta.hash == hash => return Ok(hash),
             Some(Ok(_)) => {
-                let reason = "another is sealed under its number";
+                let reason = "a different segment is already sealed with this number";
                 return Err(JournalError::OutOfOrder { number: chunk.number, reason });
             }
             Some(Err(error)) if !error.is_repairable() => return Err(error.clone()),
@@ -251,7 +251,7 @@ impl Journal {
         bytes: &[u8],
     ) -> Result<SegmentMeta, JournalError> {
         if wide(number) > view.segments.len() {
-            return Err(JournalError::OutOfOrder { number, reason: "the one before it is not sealed" });
+            return Err(JournalError::OutOfOrder { number, reason: "the previous segment is not sealed" });
         }
         self.files.write_segment(number, hash, bytes)?;
         self.open.evict(number);
@@ -272,17 +272,17 @@ impl Journal {
     pub fn install_segment(&self, number: u32, hash: &SegmentHash, bytes: &[u8]) -> Result<(), JournalError> {
         let reject = |reason| JournalError::OutOfOrder { number, reason };
         if SegmentHash::of(bytes) != *hash {
-            return Err(reject("its bytes are not those of its hash"));
+            return Err(reject("its content does not match its hash"));
         }
         if crate::segment::number_of(bytes) != Some(number) {
-            return Err(reject("its bytes are those of another number"));
+            return Err(reject("its content belongs to a different segment number"));
         }
         {
             let _guard = locked(&self.sealing);
             let view = self.view();
             match view.segments.get(wide(number)) {
                 Some(Ok(segment_meta)) if segment_meta.hash != *hash => {
-                    return Err(reject("another is sealed under its number"));
+                    return Err(reject("a different segment is already sealed with this number"));
                 }
                 Some(Err(error)) if !error.is_repairable() => return Err(error.clone()),
                 Some(Ok(_) | Err(_)) | None => {}

@@ -90,7 +90,7 @@ pub enum ArchiveError {
         source: io::Error,
     },
     /// The file is corrupt.
-    #[error("{file} is damaged: {reason}; copy it anew from where the archive is kept twice")]
+    #[error("{file} is corrupt: {reason}; restore it from a second copy of the archive")]
     Corrupt {
         /// The file's path.
         file: String,
@@ -98,7 +98,7 @@ pub enum ArchiveError {
         reason: &'static str,
     },
     /// The file was written by a newer release.
-    #[error("{file} has format {version}; this release knows {VERSION}: install the newer release")]
+    #[error("{file} has format {version}, but this release supports {VERSION}: install the newer release")]
     NewerFormat {
         /// The file's path.
         file: String,
@@ -157,18 +157,18 @@ impl Header {
     /// Parses and validates a file's header, and checks that it belongs to `owner`.
     fn read(bytes: &[u8], owner: LogOwner, file: &str) -> Result<Self, ArchiveError> {
         let corrupt = |reason| ArchiveError::Corrupt { file: file.to_owned(), reason };
-        let (header, _) = Self::read_from_prefix(bytes).map_err(|_| corrupt("it ends within its header"))?;
+        let (header, _) = Self::read_from_prefix(bytes).map_err(|_| corrupt("it is truncated within its header"))?;
         if header.magic != MAGIC {
-            return Err(corrupt("it does not begin as such a file does"));
+            return Err(corrupt("it does not start with the log archive magic number"));
         }
         if header.version > VERSION {
             return Err(ArchiveError::NewerFormat { file: file.to_owned(), version: header.version });
         }
         if header.checksum != header.calculate_checksum() {
-            return Err(corrupt("its header does not hold"));
+            return Err(corrupt("its header checksum does not match"));
         }
         if (header.cluster, header.group) != (owner.cluster.to_be_bytes(), owner.group) {
-            return Err(corrupt("it is of another group's log"));
+            return Err(corrupt("it belongs to another group's log"));
         }
         Ok(header)
     }
@@ -193,11 +193,11 @@ pub fn encode(owner: LogOwner, entries: &[Entry<'_>]) -> (LogRange, Vec<u8>) {
 /// # Panics
 /// If `entries` is empty or not contiguous.
 pub fn encode_after(owner: LogOwner, previous: Option<NonZeroU64>, entries: &[Entry<'_>]) -> (LogRange, Vec<u8>) {
-    let first = entries.first().expect("a stretch has an entry").index;
+    let first = entries.first().expect("a log range must not be empty").index;
     let mut bytes = vec![0; HEADER_BYTES];
     let (mut checksums, mut time) = (0, 0);
     for (index, entry) in (first..).zip(entries) {
-        assert_eq!(entry.index, index, "a stretch has no hole");
+        assert_eq!(entry.index, index, "a log range must have no gaps");
         let entry_header = EntryHeader {
             checksum: 0,
             length: u32::try_from(entry.body.len()).expect("an entry is shorter than 4 GiB"),
@@ -244,16 +244,16 @@ pub fn decode<'a>(
     let corrupt = |reason| ArchiveError::Corrupt { file: file.to_owned(), reason };
     let header = Header::read(bytes, owner, file)?;
     if header.bytes != bytes.len() as u64 {
-        return Err(corrupt("it has another length than it says"));
+        return Err(corrupt("its length does not match its header"));
     }
     let (mut rest, mut entries, mut checksums) = (&bytes[HEADER_BYTES..], Vec::new(), 0);
     for index in header.first..=header.last {
-        let truncated = || corrupt("it ends within an entry");
+        let truncated = || corrupt("it is truncated within an entry");
         let (entry_header, remaining) = EntryHeader::read_from_prefix(rest).map_err(|_| truncated())?;
         let length = usize::try_from(entry_header.length).map_err(|_| truncated())?;
         let (body, remaining) = remaining.split_at_checked(length).ok_or_else(truncated)?;
         if entry_header.checksum != entry_header.calculate_checksum(body) || entry_header.index != index {
-            return Err(corrupt("an entry does not hold"));
+            return Err(corrupt("an entry has the wrong checksum or index"));
         }
         checksums = crc32c::crc32c_append(checksums, &entry_header.checksum.to_le_bytes());
         let EntryHeader { term, timestamp, time, kind, .. } = entry_header;
@@ -261,7 +261,7 @@ pub fn decode<'a>(
         rest = remaining;
     }
     if !rest.is_empty() || checksums != header.entries {
-        return Err(corrupt("it has other entries than it says"));
+        return Err(corrupt("its entries do not match its header"));
     }
     Ok((header.range(), entries))
 }
@@ -345,7 +345,7 @@ pub fn read(disk: &dyn Disk, path: &Path) -> Result<Vec<u8>, ArchiveError> {
         let file = disk.open(path)?;
         let size = file.size()?;
         if size > FILE_BYTES_MAX {
-            return Err(io::Error::other("it is too long for a file of an archive"));
+            return Err(io::Error::other("it is too large to be a log archive file"));
         }
         let mut bytes = vec![0; usize::try_from(size).map_err(io::Error::other)?];
         file.read_at(&mut bytes, 0)?;
@@ -370,7 +370,7 @@ pub fn read_summary(disk: &dyn Disk, path: &Path, owner: LogOwner) -> Result<Log
     let (size, bytes) = read().map_err(io_error_at(path))?;
     let range = Header::read(&bytes, owner, &name)?.range();
     if range.bytes != size {
-        let reason = "it has another length than it says";
+        let reason = "its length does not match its header";
         return Err(ArchiveError::Corrupt { file: name, reason });
     }
     Ok(range)
@@ -442,7 +442,7 @@ mod tests {
         let bodies = bodies();
         let (_, bytes) = encode(OWNER, &entries(&bodies));
         for length in 0..bytes.len() {
-            assert!(decode(OWNER, &bytes[..length], "file").is_err(), "cut at {length}");
+            assert!(decode(OWNER, &bytes[..length], "file").is_err(), "truncated at {length}");
         }
         let extended = [&bytes[..], &[0]].concat();
         assert!(decode(OWNER, &extended, "file").is_err());

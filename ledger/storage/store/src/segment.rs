@@ -144,7 +144,7 @@ impl std::fmt::Debug for Segment {
 impl Segment {
     /// Opens a segment, reading and validating its trailer and directory. `path` is used in errors.
     pub fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, JournalError> {
-        let size = file.size().map_err(|source| JournalError::disk(path, "asking for its size", source))?;
+        let size = file.size().map_err(|source| JournalError::disk(path, "reading its size", source))?;
         let (directory, number) = Directory::read(&SectionFile { file: &*file, path, number: 0 }, size)?;
         Ok(Self { file, path: path.to_path_buf(), number, size, directory })
     }
@@ -185,11 +185,11 @@ impl Segment {
 
     /// Returns the error for a file whose number does not match its name.
     pub(crate) fn misnamed_error(&self) -> JournalError {
-        self.source().corrupt(Section::Frame, 0, "its number is not the one in its name")
+        self.source().corrupt(Section::Frame, 0, "its number does not match its file name")
     }
 
     fn missing_part_error(&self, part: Section) -> JournalError {
-        self.source().corrupt(part, 0, "something leads to it, but there is none")
+        self.source().corrupt(part, 0, "it is referenced but does not exist")
     }
 
     /// Reads the entire file and verifies it against the hash in its name.
@@ -223,7 +223,7 @@ impl Segment {
         if actual == *expected {
             return Ok(());
         }
-        Err(self.source().corrupt(Section::WholeFile, 0, "its SHA-256 is not the one in its name"))
+        Err(self.source().corrupt(Section::WholeFile, 0, "its SHA-256 does not match its file name"))
     }
 
     /// Returns the record at a zero-based position within the segment.
@@ -264,7 +264,7 @@ impl Segment {
             None
         } else {
             let older = u32::try_from(distance).ok().and_then(|distance| self.number.checked_sub(distance));
-            let error = || self.source().corrupt(part, range.start, "it leads before the first segment");
+            let error = || self.source().corrupt(part, range.start, "it points before the first segment");
             Some(older.ok_or_else(error)?)
         };
         let reference = number * narrow(PAGE_ACCOUNTS) + narrow(row);
@@ -376,7 +376,7 @@ impl Segment {
         if reference < self.directory.accounts {
             return Ok(());
         }
-        Err(self.source().corrupt(Section::WholeFile, 0, "a record names an account that is not in the dictionary"))
+        Err(self.source().corrupt(Section::WholeFile, 0, "a record refers to an account that is not in the dictionary"))
     }
 }
 

@@ -31,7 +31,7 @@ impl Model {
 
     /// Checks the rules that do not depend on the timestamp.
     pub(crate) fn check_account_fields(&self, request: &Account) -> Result<(), Status> {
-        assert!(self.opened(request.id).is_none(), "an account is opened once");
+        assert!(self.opened(request.id).is_none(), "an account can be opened only once");
         reject_if(
             request.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
                 && request.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS),

@@ -45,13 +45,13 @@ impl Model {
         let outcomes = batch::run(self, &transfers, last);
         // For a failed chain, report the member that caused the failure. Otherwise report the first member.
         let decisive = outcomes.iter().find(|outcome| outcome.status != Status::LinkedEventFailed);
-        let outcome = *decisive.expect("a chain is whole, or a member broke it");
+        let outcome = *decisive.expect("a chain either succeeds or has a member that failed");
         if batch::is_transient(outcome.status) {
             // Whichever member was rejected, the failure was reported to the client under this id.
             self.burned.insert(end.id);
         }
         let is_done = outcome.status == Status::Created;
-        let members = if is_done { u32::try_from(transfers.len()).expect("a chain fits a batch") } else { 0 };
+        let members = if is_done { u32::try_from(transfers.len()).expect("a chain fits in a batch") } else { 0 };
         ChainOutcome { outcome, members }
     }
 

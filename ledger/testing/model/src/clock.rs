@@ -32,7 +32,7 @@ impl ModelLedger {
 
     /// Executes one command at the next timestamps.
     pub fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.advance(u64::try_from(command.stamp_count()).expect("stamps are counted in 64 bits"));
+        self.advance(u64::try_from(command.stamp_count()).expect("the timestamp count fits in 64 bits"));
         let reply = self.model.apply(command, self.clock);
         // Readers see the current time, which this command has advanced.
         self.model.apply(&Command::Pulse, self.clock);
@@ -48,6 +48,6 @@ impl ModelLedger {
 
     fn advance(&mut self, nanoseconds: u64) {
         let clock = self.clock.get().checked_add(nanoseconds).map(Timestamp::new);
-        self.clock = clock.filter(|clock| *clock <= TIMESTAMP_MAX).expect("the clock stays within the stamps");
+        self.clock = clock.filter(|clock| *clock <= TIMESTAMP_MAX).expect("the clock stays within the timestamp range");
     }
 }

@@ -84,7 +84,7 @@ pub(crate) fn expiry(pending: &Transfer) -> Option<Timestamp> {
         return None;
     }
     let end = pending.timestamp.checked_after(pending.timeout);
-    Some(end.expect("a pending transfer whose end lies beyond time is refused"))
+    Some(end.expect("a pending transfer whose expiry overflows is rejected"))
 }
 
 impl Model {

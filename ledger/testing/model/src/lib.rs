@@ -15,7 +15,7 @@
 
 #![allow(
     clippy::missing_panics_doc,
-    reason = "it panics where it contradicts itself, which is what a model is for"
+    reason = "the model panics on internal inconsistency, by design"
 )]
 
 mod accounts;
@@ -78,10 +78,10 @@ impl Model {
             Command::EndChains(events) => Reply::ChainEnds(self.end_chains(events, timestamp)),
             Command::Loans(body) => Reply::Loans(self.loans(body, timestamp)),
             Command::Agreements(_) => {
-                unreachable!("deposits are held against `fen-deposits`, which has a model of its own")
+                unreachable!("deposits are tested against `fen-deposits`, which has its own model")
             }
             Command::Batch(_) => {
-                unreachable!("the registry of payment files holds no money: its own tests say what it does")
+                unreachable!("the payment file registry holds no money and has its own tests")
             }
             Command::Behave(version) => {
                 self.behaviour = self.behaviour.max(**version);
@@ -109,7 +109,7 @@ impl Model {
 /// Returns the time just before the first of `count` timestamps that end at `timestamp`.
 fn before(timestamp: Timestamp, count: usize) -> Timestamp {
     let count = u64::try_from(count).expect("a batch is far smaller than 2^64");
-    Timestamp::new(timestamp.get().checked_sub(count).expect("stamps begin above the count of the first batch"))
+    Timestamp::new(timestamp.get().checked_sub(count).expect("the first timestamp exceeds the size of the first batch"))
 }
 
 /// Applies one rule: returns `status` as an error if the rule is violated, so that later rules are skipped.

@@ -18,14 +18,14 @@ impl Model {
     /// Executes a loan command that activates a product.
     pub(crate) fn loans(&mut self, body: &[u8], timestamp: Timestamp) -> LoanReply {
         let Ok(LoanCommand::PutProduct(product)) = LoanCommand::decode(body) else {
-            unreachable!("loans have a model of their own: the life that is folded anew")
+            unreachable!("loans have their own model: refolding their events")
         };
         let status = self.put_product(&product, timestamp);
         LoanReply::Product(Outcome { timestamp, status })
     }
 
     fn put_product(&mut self, product: &Product, timestamp: Timestamp) -> Status {
-        assert_eq!(product.first_contradiction(), None, "the model is given sound products");
+        assert_eq!(product.first_contradiction(), None, "the model is given only consistent products");
         assert!(product.id < 1 << 55, "the model is given products whose ids are not hashed");
         let before = self.products.iter().rev().find(|existing| existing.id == product.id);
         match before {

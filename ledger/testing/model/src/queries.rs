@@ -114,6 +114,6 @@ fn order_and_limit<T>(mut results: Vec<T>, reversed: bool, limit: u32) -> Vec<T>
     if reversed {
         results.reverse();
     }
-    results.truncate(usize::try_from(limit).expect("a limit of 32 bits fits"));
+    results.truncate(usize::try_from(limit).expect("a 32-bit limit fits in usize"));
     results
 }

@@ -13,8 +13,8 @@ impl Model {
             if outcome.status == CreateTransferStatus::Created {
                 let is_match = |transfer: &Transfer| transfer.id == event.id;
                 let index = self.journal.iter().position(|entry| entry.transfer().is_some_and(is_match));
-                let prefix = &self.journal[..=index.expect("what was created is in the journal")];
-                let transfer = self.transfer(event.id).expect("what was created is in the journal");
+                let prefix = &self.journal[..=index.expect("a created transfer is in the journal")];
+                let transfer = self.transfer(event.id).expect("a created transfer is in the journal");
                 receipt.debit = Some(recompute_balances(transfer.debit_account_id, prefix));
                 receipt.credit = Some(recompute_balances(transfer.credit_account_id, prefix));
             }

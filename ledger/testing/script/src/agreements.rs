@@ -54,7 +54,7 @@ impl Runner<'_> {
         let ExecCommand::Agreements(_, operations) =
             parse_command(&json).map_err(|error| format!("{}: {}", error.field, error.reason))?
         else {
-            return Err("no agreement".to_owned());
+            return Err("not an agreement command".to_owned());
         };
         for status in self.apply_agreements(operations) {
             let text = if ["created", "exists"].contains(&status.as_str()) {
@@ -70,13 +70,13 @@ impl Runner<'_> {
     fn apply_agreements(&mut self, operations: Vec<AgreementOrder>) -> Vec<String> {
         let body = AgreementCommand::Orders(operations).encode();
         let Reply::Agreements(outcomes) = self.subject.apply(&Command::Agreements(&body)) else {
-            panic!("agreements have a reply of their own")
+            panic!("expected an agreements reply")
         };
         outcomes.iter().map(|outcome| outcome.status.name().to_owned()).collect()
     }
 
     fn rule(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let action = args.optional_of(&["set", "end", "show"]).ok_or("a rule is set, ended or shown")?;
+        let action = args.optional_of(&["set", "end", "show"]).ok_or("expected set, end or show after rule")?;
         let name = args.required("the account")?;
         let account = self.names.account(name);
         if action == "show" {
@@ -104,7 +104,7 @@ impl Runner<'_> {
     }
 
     fn hold(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let action = args.optional_of(&["place", "release"]).ok_or("a hold is placed or released")?;
+        let action = args.optional_of(&["place", "release"]).ok_or("expected place or release after hold")?;
         let name = args.required("the account")?;
         let account = self.names.account(name);
         let reference = args.option("reference").ok_or("reference= is missing")?;
@@ -151,20 +151,20 @@ impl Runner<'_> {
 
     fn receivable(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
         let action = args.optional_of(&["confirm", "pass", "sell", "show"]);
-        let action = action.ok_or("a receivable is confirmed, passed, sold or shown")?;
+        let action = action.ok_or("expected confirm, pass, sell or show after receivable")?;
         let claim = args.required("the receivable's name")?;
         let claim_id = self.names.loan(claim);
         if action == "show" {
             let view =
-                self.subject.receivable(claim_id).ok_or_else(|| format!("{claim} is no receivable"))?;
+                self.subject.receivable(claim_id).ok_or_else(|| format!("{claim} is not a receivable"))?;
             self.show_receivable(claim, &view);
             return Ok(());
         }
-        let from = self.names.account(args.required("who gives it")?);
+        let from = self.names.account(args.required("the source account")?);
         if !args.consume("->") {
             return Err("-> is missing".to_owned());
         }
-        let to = self.names.account(args.required("who gets it")?);
+        let to = self.names.account(args.required("the destination account")?);
         let currency = self.currency_in(from);
         let amount = currency.amount(args.required("the amount")?)?;
         let mut fields = Map::new();

@@ -100,10 +100,10 @@ impl<'a> ScriptArgs<'a> {
     /// Returns an error if any argument or option was not consumed.
     pub(crate) fn finish(self) -> Result<(), String> {
         if let Some(required) = self.positional.get(self.next) {
-            return Err(format!("`{required}` has no meaning here"));
+            return Err(format!("unexpected argument `{required}`"));
         }
         match self.options.iter().find(|(_, _, used)| !used) {
-            Some((key, value, _)) => Err(format!("`{key}={value}` has no meaning here")),
+            Some((key, value, _)) => Err(format!("unexpected option `{key}={value}`")),
             None => Ok(()),
         }
     }

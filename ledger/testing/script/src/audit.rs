@@ -30,14 +30,14 @@ pub(crate) fn lines(subject: &mut dyn Subject) -> Result<Vec<String>, String> {
         let posted = format!("{} = credits {}", print(&totals.debits_posted), print(&totals.credits_posted));
         let reserved = format!("{} = {}", print(&totals.debits_pending), print(&totals.credits_pending));
         if totals.debits_posted != totals.credits_posted {
-            return Err(format!("{name}: the books do not balance: not debits {posted}"));
+            return Err(format!("{name}: the ledger does not balance: expected debits {posted}"));
         }
         if totals.debits_pending != totals.credits_pending {
-            return Err(format!("{name}: the reservations do not balance: not {reserved}"));
+            return Err(format!("{name}: the reservations do not balance: expected {reserved}"));
         }
         if totals.transferred != totals.debits_posted {
             let moved = print(&totals.transferred);
-            return Err(format!("{name}: the transfers come to {moved}, the accounts to debits {posted}"));
+            return Err(format!("{name}: the transfers total {moved}, but the accounts have debits {posted}"));
         }
         let has_no_reservations = totals.debits_pending == BigUint::ZERO;
         let reserved = if has_no_reservations { String::new() } else { format!(", reserved {reserved}") };

@@ -27,7 +27,7 @@ impl BookSubject {
 
 impl Subject for BookSubject {
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        let count = u64::try_from(command.stamp_count()).expect("stamps are counted in 64 bits");
+        let count = u64::try_from(command.stamp_count()).expect("the timestamp count fits in 64 bits");
         self.clock = Timestamp::new(self.clock.get() + count);
         let reply = self.book.apply(command, self.clock, &Prefetch::nothing());
         // Readers see the current time, which this command has advanced.

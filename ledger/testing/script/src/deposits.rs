@@ -38,7 +38,7 @@ impl Runner<'_> {
         if verb != "deposit" {
             return Ok(false);
         }
-        let action = args.required("what to do with the deposit")?;
+        let action = args.required("the deposit action")?;
         let name = args.required("the name")?;
         match action {
             "product" => self.deposit_product(name, args)?,
@@ -74,7 +74,7 @@ impl Runner<'_> {
             "sweep" => ("set_sweep", "is swept"),
             "keep" => ("end_sweep", "is swept no more"),
             "reactivate" => ("reactivate_deposit", "pays again"),
-            other => return Err(format!("`{other}` is nothing that happens to a deposit")),
+            other => return Err(format!("`{other}` is not a deposit action")),
         };
         let mut fields = Map::new();
         fields.insert("op".to_owned(), json!(op));
@@ -107,12 +107,12 @@ impl Runner<'_> {
         } else if let ExecCommand::Agreements(_, operations) = parsed {
             vec![AgreementCommand::Orders(operations)]
         } else {
-            return Err("no order about deposits".to_owned());
+            return Err("not a deposit command".to_owned());
         };
         for command in commands {
             let Reply::Agreements(outcomes) = self.subject.apply(&Command::Agreements(&command.encode()))
             else {
-                panic!("agreements have a reply of their own")
+                panic!("expected an agreements reply")
             };
             for outcome in outcomes {
                 let text = match outcome.status.name() {
@@ -145,7 +145,7 @@ impl Runner<'_> {
     fn show_deposit(&mut self, name: &str) -> Result<(), String> {
         let account_id = self.names.account(name);
         let currency = self.currency_in(account_id);
-        let view = self.subject.deposit(account_id).ok_or_else(|| format!("{name} is no deposit"))?;
+        let view = self.subject.deposit(account_id).ok_or_else(|| format!("{name} is not a deposit"))?;
         let money = |minor: i128| {
             let sign = if minor < 0 { "-" } else { "" };
             format!("{sign}{}", currency.print(Amount::new(minor.unsigned_abs())))

@@ -27,7 +27,7 @@ impl Runner<'_> {
         let is_asset = match args.option("kind") {
             None => false,
             Some("asset") => true,
-            Some(other) => return Err(format!("kind={other}: only asset is a kind of its own")),
+            Some(other) => return Err(format!("kind={other}: the only supported kind is asset")),
         };
         let mut flags = match (overdraft, is_asset) {
             (true, _) => AccountFlags::NONE,
@@ -99,11 +99,11 @@ impl Runner<'_> {
         args: &mut ScriptArgs<'_>,
         kind: TransferFlags,
     ) -> Result<(), String> {
-        let debit = self.names.account(args.required("who pays")?);
+        let debit = self.names.account(args.required("the payer")?);
         if !args.consume("->") {
-            return Err("`->` stands between who pays and who is paid".to_owned());
+            return Err("expected `->` between the payer and the payee".to_owned());
         }
-        let credit = self.names.account(args.required("who is paid")?);
+        let credit = self.names.account(args.required("the payee")?);
         let currency = self.currency_of(debit, credit);
         let mut transfer = common_fields(args)?;
         transfer.debit_account_id = debit;
@@ -125,7 +125,7 @@ impl Runner<'_> {
                 Some("debit") => transfer.flags.with(on_debit),
                 Some("credit") => transfer.flags.with(on_credit),
                 Some("both") => transfer.flags.with(on_debit).with(on_credit),
-                Some(other) => return Err(format!("{option}={other} is none of debit, credit, both")),
+                Some(other) => return Err(format!("{option}={other} is not one of debit, credit, both")),
             };
         }
         let name = args.option("id").ok_or("id= is missing")?;

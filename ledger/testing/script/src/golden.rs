@@ -26,7 +26,7 @@ pub enum ScriptError {
         reason: String,
     },
     /// The output differs from the expected output.
-    #[error("{path}, act {section}: answers `{actual}`, blessed is `{blessed}` (to bless: cargo xtask bless)")]
+    #[error("{path}, section {section}: got `{actual}`, expected `{blessed}` (to bless: cargo xtask bless)")]
     OutputMismatch {
         /// The script's path.
         path: PathBuf,

@@ -76,10 +76,10 @@ impl Runner<'_> {
             product.get("ledger").and_then(Value::as_u64).and_then(|ledger| u32::try_from(ledger).ok());
         self.product_ledgers.insert(id, LedgerCode::new(ledger.unwrap_or(0)));
         product.insert("op".to_owned(), Value::from("put_product"));
-        let ExecCommand::PutProducts(products) = read(&product)? else { return Err("no product".to_owned()) };
+        let ExecCommand::PutProducts(products) = read(&product)? else { return Err("expected a product command".to_owned()) };
         for product in products {
             let reply = self.loan_command(&LoanCommand::PutProduct(Box::new(product)));
-            let LoanReply::Product(outcome) = reply else { return Err("a product is answered".to_owned()) };
+            let LoanReply::Product(outcome) = reply else { return Err("expected a product reply".to_owned()) };
             self.run.product_statuses.insert(outcome.status);
             self.output.push(output::line(name, &status_text(outcome.status.name())));
         }
@@ -135,10 +135,10 @@ impl Runner<'_> {
             };
             set(&mut fields, key, value)?;
         }
-        let ExecCommand::Loans(_, events) = read(&fields)? else { return Err("no loan event".to_owned()) };
+        let ExecCommand::Loans(_, events) = read(&fields)? else { return Err("expected a loan event".to_owned()) };
         let commands = events.into_iter().map(fen_json::loans::LoanEvent::into_command).collect();
         let LoanReply::Orders(outcomes) = self.loan_command(&LoanCommand::Orders(commands)) else {
-            return Err("orders are answered".to_owned());
+            return Err("expected a reply to loan events".to_owned());
         };
         for outcome in outcomes {
             self.run.loan_statuses.insert(outcome.status.name());
@@ -157,7 +157,7 @@ impl Runner<'_> {
         let mut fields = Map::new();
         fields.insert("op".to_owned(), Value::from("day_end"));
         fields.insert("through".to_owned(), Value::from(day));
-        let ExecCommand::DayEnd(through) = read(&fields)? else { return Err("no day-end".to_owned()) };
+        let ExecCommand::DayEnd(through) = read(&fields)? else { return Err("expected a day-end command".to_owned()) };
         let mut loans = 0_u64;
         loop {
             // Stop before a day on which a standing order is due, so that the day starts with that payment.
@@ -165,7 +165,7 @@ impl Runner<'_> {
             let until = next.map_or(through, |day_before| day_before.min(through));
             let command = LoanCommand::DayEnd { through: until, loans_max: 0 };
             let LoanReply::DayEnd(chunk) = self.loan_command(&command) else {
-                return Err("day-end is answered".to_owned());
+                return Err("expected a day-end reply".to_owned());
             };
             loans += u64::from(chunk.loans);
             if !chunk.is_done {
@@ -191,7 +191,7 @@ impl Runner<'_> {
     fn loan_command(&mut self, command: &LoanCommand) -> LoanReply {
         let body = command.encode();
         let Reply::Loans(reply) = self.subject.apply(&Command::Loans(&body)) else {
-            panic!("a loan command has a loan reply")
+            panic!("expected a loan reply")
         };
         reply
     }
@@ -384,7 +384,7 @@ pub(crate) fn example(directory: &str, name: &str) -> Result<Map<String, Value>,
     let table: toml::Table = text.parse().map_err(|error| format!("{}: {error}", path.display()))?;
     match serde_json::to_value(table) {
         Ok(Value::Object(fields)) => Ok(fields),
-        Ok(_) | Err(_) => Err(format!("{}: no product", path.display())),
+        Ok(_) | Err(_) => Err(format!("{}: not a product", path.display())),
     }
 }
 

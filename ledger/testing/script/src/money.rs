@@ -30,7 +30,7 @@ impl Currency {
         }
         let known = || CURRENCIES.map(|(code, _, _)| code).join(", ");
         let number =
-            name.parse().map_err(|_| format!("`{name}` is not a ledger's number, nor one of {}", known()))?;
+            name.parse().map_err(|_| format!("`{name}` is neither a ledger number nor one of {}", known()))?;
         Ok(Self::of(LedgerCode::new(number)))
     }
 

@@ -20,7 +20,7 @@ impl Runner<'_> {
             "statement" => self.statement(args),
             "history" => self.history(args),
             "query" => self.query(args),
-            _ => Err(format!("`{verb}` is not a verb of a script")),
+            _ => Err(format!("unknown script verb `{verb}`")),
         }
     }
 
@@ -85,7 +85,7 @@ impl Runner<'_> {
         self.output.push(format!("history of {name}"));
         for line in &lines {
             let transfer = transfers.iter().find(|transfer| transfer.timestamp == line.timestamp);
-            let transfer = transfer.ok_or("a line of the history has the stamp of no entry")?;
+            let transfer = transfer.ok_or("a history line's timestamp matches no entry")?;
             let balances =
                 output::balances(&line.balances, Currency::of(account.ledger), output::is_asset(&account));
             let label = self.names.transfer_name(transfer.id);

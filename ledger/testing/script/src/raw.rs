@@ -111,7 +111,7 @@ fn flags(text: &str, bits_of: impl Fn(&str) -> Option<u16>) -> Result<u16, Strin
     let mut bits = 0;
     for name in text.split('|').filter(|name| *name != "none") {
         let unnamed = || name.strip_prefix("bit")?.parse().ok().and_then(|bit| 1_u16.checked_shl(bit));
-        bits |= bits_of(name).or_else(unnamed).ok_or_else(|| format!("there is no flag `{name}`"))?;
+        bits |= bits_of(name).or_else(unnamed).ok_or_else(|| format!("unknown flag `{name}`"))?;
     }
     Ok(bits)
 }
@@ -126,7 +126,7 @@ fn timestamp(text: &str, context: &TimeContext<'_>) -> Result<Timestamp, String>
         return Ok(parsed);
     }
     let resolve = |name: &str| if name == "now" { Some(context.now) } else { (context.lookup)(name) };
-    let unknown = || format!("`{text}` is not a moment: neither a day nor the name of a record");
+    let unknown = || format!("`{text}` is not a valid time: expected a day or the name of a record");
     if let Some(base) = resolve(text) {
         return Ok(base);
     }

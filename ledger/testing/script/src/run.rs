@@ -95,11 +95,11 @@ pub(crate) fn run(sections: &[ScriptSection], subject: Box<dyn Subject + '_>) ->
             runner.subject.between_lines();
             runner.line(line).map_err(|reason| {
                 let last_output = runner.output.last().map_or("nothing", String::as_str);
-                format!("line {}: {reason} (the last answer was `{last_output}`)", section.first_line + index)
+                format!("line {}: {reason} (the last output was `{last_output}`)", section.first_line + index)
             })?;
         }
         if runner.batch.is_some() {
-            return Err(format!("the act from line {} ends within a batch or chain", section.first_line));
+            return Err(format!("the section starting at line {} ends inside a batch or chain", section.first_line));
         }
         runner.output.extend(audit::lines(runner.subject.as_mut())?);
         if runner.uses_loans {
@@ -115,7 +115,7 @@ impl Runner<'_> {
         let mut args = ScriptArgs::of(line);
         match args.required("the verb")? {
             "day" => self.day(args.required("the day")?)?,
-            "wait" => self.subject.tick(time::nanoseconds(args.required("how long")?)?),
+            "wait" => self.subject.tick(time::nanoseconds(args.required("the duration")?)?),
             "open" => self.open(&mut args)?,
             "limit" => self.limit(&mut args)?,
             "pay" => self.movement(&mut args, TransferFlags::NONE)?,
@@ -141,7 +141,7 @@ impl Runner<'_> {
                 self.fields(&mut args, LineKind::Transfer, "transfer")?;
             }
             "again" => {
-                let kind = self.last_kind.ok_or("no account or transfer has been written field by field")?;
+                let kind = self.last_kind.ok_or("`again` needs a preceding `account` or `transfer` line")?;
                 self.fields(&mut args, kind, "again")?;
             }
             verb if self.loan_line(verb, &mut args)? => {}
@@ -156,7 +156,7 @@ impl Runner<'_> {
         let now = self.subject.clock();
         let day_start = time::parse_timestamp(day)?;
         let ahead = day_start.get().checked_sub(now.get());
-        self.subject.tick(ahead.ok_or_else(|| format!("{day} is over: it is {}", time::print(now)))?);
+        self.subject.tick(ahead.ok_or_else(|| format!("{day} is in the past: the clock is at {}", time::print(now)))?);
         Ok(())
     }
 

@@ -17,7 +17,7 @@ impl Runner<'_> {
                 batch.nested = true;
             }
             Some(_) => {
-                return Err("only a chain may stand within a batch, and nothing within a chain".to_owned());
+                return Err("a batch may contain only a chain, and a chain cannot contain a batch or chain".to_owned());
             }
         }
         Ok(())
@@ -40,7 +40,7 @@ impl Runner<'_> {
             return Ok(());
         }
         if !batch.accounts.is_empty() && !batch.transfers.is_empty() {
-            return Err("a batch is of accounts or of transfers, not of both".to_owned());
+            return Err("a batch must contain either accounts or transfers, not both".to_owned());
         }
         self.send_accounts(&batch.accounts);
         self.send_transfers(&batch.transfers);
@@ -81,13 +81,13 @@ impl Runner<'_> {
         };
         let outcomes: Vec<Outcome<OpeningStatus>> = if openings.iter().any(has_opening_fields) {
             let Reply::Openings(outcomes) = self.subject.apply(&Command::OpenAccounts(&openings)) else {
-                panic!("openings were asked for")
+                panic!("expected a reply to openings")
             };
             outcomes
         } else {
             let accounts: Vec<_> = openings.iter().map(|opening| opening.account).collect();
             let Reply::Accounts(outcomes) = self.subject.apply(&Command::CreateAccounts(&accounts)) else {
-                panic!("accounts were asked for")
+                panic!("expected a reply to accounts")
             };
             let to_opening_status = |account| OpeningStatus { account, transfer: None };
             let outcome = |outcome: Outcome<CreateAccountStatus>| Outcome {
@@ -134,12 +134,12 @@ impl Runner<'_> {
         let receipts = if events.iter().any(|(_, output_style)| matches!(output_style, OutputFormat::Receipt(_))) {
             let command = Command::CreateTransfersWithBalances(&transfers);
             let Reply::Receipts(receipts) = self.subject.apply(&command) else {
-                panic!("receipts were asked for")
+                panic!("expected a reply with receipts")
             };
             receipts
         } else {
             let Reply::Transfers(outcomes) = self.subject.apply(&Command::CreateTransfers(&transfers)) else {
-                panic!("transfers were asked for")
+                panic!("expected a reply to transfers")
             };
             outcomes.into_iter().map(|outcome| Receipt { outcome, debit: None, credit: None }).collect()
         };
@@ -168,7 +168,7 @@ impl Runner<'_> {
 
     pub(crate) fn send_limit(&mut self, name: &str, change: LimitChange) {
         let Reply::Limits(outcomes) = self.subject.apply(&Command::SetLimits(&[change])) else {
-            panic!("limits were asked for")
+            panic!("expected a reply to limits")
         };
         let status = outcomes[0].status;
         self.run.limit_statuses.insert(status);
@@ -179,7 +179,7 @@ impl Runner<'_> {
 
     pub(crate) fn send_chain_end(&mut self, name: &str, end: ChainEnd) {
         let Reply::ChainEnds(outcomes) = self.subject.apply(&Command::EndChains(&[end])) else {
-            panic!("the end of a chain was asked for")
+            panic!("expected a reply to a chain end")
         };
         let ChainOutcome { outcome, members } = outcomes[0];
         self.run.transfer_statuses.insert(outcome.status);

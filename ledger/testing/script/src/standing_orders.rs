@@ -12,22 +12,22 @@ use fen_book::{BusinessDate, Command, Reply};
 use fen_terms::{Day, Period, PeriodUnit};
 
 fn date(text: &str) -> Result<BusinessDate, String> {
-    Day::parse(text).map(|day| BusinessDate::new(day.number())).ok_or_else(|| format!("{text} is no date"))
+    Day::parse(text).map(|day| BusinessDate::new(day.number())).ok_or_else(|| format!("{text} is not a date"))
 }
 
 impl Runner<'_> {
     pub(crate) fn standing_order(&mut self, args: &mut ScriptArgs<'_>) -> Result<(), String> {
-        let name = args.required("its name")?;
-        let payer = args.required("who pays")?;
+        let name = args.required("the order's name")?;
+        let payer = args.required("the payer")?;
         if !args.consume("->") {
             return Err("-> is missing".to_owned());
         }
-        let (payee, amount) = (args.required("who is paid")?, args.required("the amount")?);
+        let (payee, amount) = (args.required("the payee")?, args.required("the amount")?);
         let unit = match args.option("every").unwrap_or("month") {
             "day" => PeriodUnit::Day,
             "week" => PeriodUnit::Week,
             "month" => PeriodUnit::Month,
-            other => return Err(format!("every={other}: day, week or month")),
+            other => return Err(format!("every={other}: expected day, week or month")),
         };
         let debit = self.names.account(payer);
         let currency = self.currency_in(debit);
@@ -54,7 +54,7 @@ impl Runner<'_> {
 
     fn register(&mut self, order: &BatchOrder) -> String {
         let Reply::Batch(reply) = self.subject.apply(&Command::Batch(&order.encode())) else {
-            panic!("the register has a reply of its own")
+            panic!("expected a registry reply")
         };
         reply.outcome.status.to_string()
     }

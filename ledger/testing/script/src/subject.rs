@@ -41,19 +41,19 @@ pub trait Subject {
     fn query_transfers(&mut self, filter: &QueryFilter) -> Vec<Transfer>;
     /// Returns a loan as of the business date.
     fn loan(&mut self, id: u128) -> Option<LoanView> {
-        panic!("this form of the ledger tells no stories of loans, such as {id}'s")
+        panic!("this ledger implementation does not support loans (loan {id})")
     }
     /// Returns an account's spending rule and holds.
     fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {
-        panic!("this form of the ledger tells no stories of rules, such as account {account}'s")
+        panic!("this ledger implementation does not support spending rules (account {account})")
     }
     /// Returns a receivable as of the business date.
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
-        panic!("this form of the ledger tells no stories of receivables, such as {id}'s")
+        panic!("this ledger implementation does not support receivables (receivable {id})")
     }
     /// Returns an account's deposit as of the business date.
     fn deposit(&mut self, account: AccountId) -> Option<DepositView> {
-        panic!("this form of the ledger tells no stories of deposits, such as account {account}'s")
+        panic!("this ledger implementation does not support deposits (account {account})")
     }
     /// Returns the discrepancies between loans and their control accounts.
     fn loan_discrepancies(&mut self) -> Vec<String> {

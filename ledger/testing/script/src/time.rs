@@ -3,7 +3,7 @@
 use fen_book::Timestamp;
 use jiff::civil::{Date, DateTime};
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 
 const SECOND: u64 = 1_000_000_000;
 const DAY: u64 = 86_400 * SECOND;
@@ -12,14 +12,14 @@ const DAY: u64 = 86_400 * SECOND;
 /// adds nanoseconds.
 pub(crate) fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
     let (base, offset) = text.split_once('+').unwrap_or((text, "0"));
-    let offset: u64 = offset.parse().map_err(|_| format!("`{offset}` is not a count of nanoseconds"))?;
+    let offset: u64 = offset.parse().map_err(|_| format!("`{offset}` is not a number of nanoseconds"))?;
     let start = match base.parse::<Date>() {
         Ok(date) if !base.contains('T') => date.to_datetime(jiff::civil::Time::midnight()),
         _ => base.parse::<DateTime>().map_err(|_| format!("`{base}` is not a day such as 2026-03-02"))?,
     };
     let start = start.to_zoned(TimeZone::UTC).map_err(|error| error.to_string())?;
     let nanoseconds = u64::try_from(start.timestamp().as_nanosecond())
-        .map_err(|_| format!("`{text}` lies before 1970 or after 2554"))?;
+        .map_err(|_| format!("`{text}` is before 1970 or after 2554"))?;
     Ok(Timestamp::new(nanoseconds + offset))
 }
 
@@ -40,20 +40,20 @@ pub(crate) fn nanoseconds(text: &str) -> Result<u64, String> {
         "ns" => 1,
         _ => return Err(format!("`{text}` is not a duration such as 7d, 3h, 10m, 90s or 5ns")),
     };
-    let count: u64 = count.parse().map_err(|_| format!("`{text}` has no count"))?;
+    let count: u64 = count.parse().map_err(|_| format!("`{text}` has no number before its unit"))?;
     count.checked_mul(unit).ok_or_else(|| format!("`{text}` is too long"))
 }
 
 /// Parses a duration in whole seconds, as used for timeouts.
 pub(crate) fn seconds(text: &str) -> Result<u32, String> {
     let nanoseconds = nanoseconds(text)?;
-    u32::try_from(nanoseconds / SECOND).map_err(|_| format!("`{text}` is longer than a timeout can be"))
+    u32::try_from(nanoseconds / SECOND).map_err(|_| format!("`{text}` exceeds the maximum timeout"))
 }
 
 /// Formats a timestamp as its date, plus the time of day if it is at least a second past midnight.
 pub(crate) fn print(timestamp: Timestamp) -> String {
     let since = SignedDuration::from_nanos_i128(i128::from(timestamp.get()));
-    let Ok(time) = Timestamp::from_duration(since) else { return format!("stamp {timestamp}") };
+    let Ok(time) = jiff::Timestamp::from_duration(since) else { return format!("stamp {timestamp}") };
     let time = time.to_zoned(TimeZone::UTC);
     if timestamp.get() % DAY < SECOND {
         time.strftime("%F").to_string()

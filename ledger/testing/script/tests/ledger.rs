@@ -1,7 +1,7 @@
 //! Runs every script on the full ledger, both in memory and on disk. On disk, the ledger checkpoints at every
 //! opportunity and is closed, killed or loses power between lines as the seed dictates.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::deposit::view::DepositView;
 use fen_book::purpose::register::AccountRestrictions;
@@ -54,7 +54,7 @@ impl OnDisk {
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let clock: Arc<dyn Clock> = self.manual_clock.clone();
         let ledger = Ledger::open_on(&disk, clock, &options);
-        self.ledger = Some(ledger.unwrap_or_else(|error| panic!("the ledger opens again: {error}")));
+        self.ledger = Some(ledger.unwrap_or_else(|error| panic!("the ledger failed to reopen: {error}")));
     }
 
     fn ledger(&self) -> &Ledger {
@@ -200,7 +200,7 @@ fn execute(ledger: &Ledger, command: &Command<'_>) -> Reply {
         Command::Agreements(body) => Body::Agreements(body.to_vec()),
         Command::Behave(version) => Body::Behave(**version),
         Command::Caller(name) => Body::Caller((*name).to_owned()),
-        Command::Unreadable { kind, .. } => panic!("a script has no unreadable command of kind {kind}"),
+        Command::Unreadable { kind, .. } => panic!("a script cannot contain a malformed command (kind {kind})"),
         Command::Pulse => Body::Pulse,
     };
     ledger.submit(body).unwrap().wait().unwrap()

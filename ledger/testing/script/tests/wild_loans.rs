@@ -1,7 +1,7 @@
 //! Fuzzes JSON loan commands with arbitrary fields. Each line must be executed or rejected with a message,
 //! never panic, and leave the loans in agreement with their control accounts.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::{Account, AccountFlags, AccountId, Book, Code, Command, LedgerCode, Prefetch, Reply, Timestamp};
@@ -229,8 +229,8 @@ impl Fixture {
 
     fn loans(&mut self, command: &LoanCommand) -> LoanReply {
         let body = command.encode();
-        assert_eq!(LoanCommand::decode(&body).as_ref(), Ok(command), "commands go there and back");
-        let Reply::Loans(reply) = self.run(&Command::Loans(&body)) else { panic!("loans are answered") };
+        assert_eq!(LoanCommand::decode(&body).as_ref(), Ok(command), "commands must round-trip");
+        let Reply::Loans(reply) = self.run(&Command::Loans(&body)) else { panic!("expected a loan reply") };
         assert_eq!(self.book.loans().audit(self.book.accounts()), Vec::<String>::new());
         reply
     }
@@ -252,13 +252,13 @@ impl Fixture {
             Ok(ExecCommand::DayEnd(through)) => loop {
                 let LoanReply::DayEnd(chunk) = self.loans(&LoanCommand::DayEnd { through, loans_max: 0 })
                 else {
-                    panic!("a day-end is answered")
+                    panic!("expected a day-end reply")
                 };
                 if chunk.is_done {
                     break;
                 }
             },
-            Ok(other) => panic!("no loan line: {other:?}"),
+            Ok(other) => panic!("not a loan command: {other:?}"),
         }
     }
 }

@@ -49,7 +49,7 @@ pub(crate) struct Arguments {
 
 fn operation(text: &str) -> Result<Operation, String> {
     let valid_names = || Operation::ALL.iter().map(|operation| operation.name()).collect::<Vec<_>>().join(", ");
-    Operation::from_name(text).ok_or_else(|| format!("'{text}' is not an operation; there are {}", valid_names()))
+    Operation::from_name(text).ok_or_else(|| format!("'{text}' is not an operation; valid operations are {}", valid_names()))
 }
 
 /// Runs the command.
@@ -87,7 +87,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         } else if changes.is_empty() {
             render(&reads)
         } else {
-            format!("{}\nlooked at:\n{}", render(&changes), render(&reads))
+            format!("{}\nreads:\n{}", render(&changes), render(&reads))
         }
     };
     print_stdout(&text)?;
@@ -97,13 +97,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         );
     }
     for (node, reason) in &failed_nodes {
-        eprintln!("fen: node {node} is not in this list: {reason}");
+        eprintln!("fen: node {node} is missing from this list: {reason}");
     }
     Ok(if failed_nodes.is_empty() { Exit::Done } else { Exit::Rejected })
 }
 
 fn row(entry: &AuditEntry) -> Vec<String> {
-    let caller = if entry.who.is_empty() { "nobody named" } else { &entry.who };
+    let caller = if entry.who.is_empty() { "anonymous" } else { &entry.who };
     let at = entry.at.get(..19).unwrap_or(&entry.at).replace('T', " ");
     let rest = [&entry.released_by, &entry.from, &entry.op, &entry.about, &entry.ended, &entry.why];
     [at, caller.to_owned()].into_iter().chain(rest.into_iter().cloned()).collect()

@@ -52,7 +52,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         let output = serde_json::json!({"principal": principal, "folder": out_dir, "days": days, "has_key": request.is_none()});
         format!("{output}\n")
     } else {
-        format!("{principal} has a certificate for {days} days: --certificates {out_dir}\n")
+        format!("issued a certificate for {principal}, valid for {days} days: --certificates {out_dir}\n")
     })?;
     Ok(Exit::Done)
 }

@@ -76,13 +76,13 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return Ok(Exit::Done);
     }
     if proposals.is_empty() {
-        print_stdout(&translate!("nothing waits for a second person\n"))?;
+        print_stdout(&translate!("no proposals are awaiting approval\n"))?;
         return Ok(Exit::Done);
     }
     let columns = [
         Column::Number("id"),
         Column::Text("state"),
-        Column::Text("asked for by"),
+        Column::Text("requested by"),
         Column::Text(sense("until (it expires)")),
         Column::Text("operation"),
         Column::Text("what"),
@@ -94,7 +94,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             proposal.id.to_string(),
             rejection.map_or_else(
                 || translate(proposal.status_at(now)).to_owned(),
-                |rejection| translate!("refused: {}", rejection),
+                |rejection| translate!("rejected: {}", rejection),
             ),
             proposal.by.to_string(),
             format_timestamp(proposal.expires_at).get(..16).unwrap_or_default().replace('T', " "),
@@ -130,13 +130,13 @@ pub(crate) fn approve(arguments: &Approve, json: bool) -> Result<Exit, Failure> 
         return command(
             connection,
             &Request::Withdraw { id: *id },
-            &translate!("proposal {} is withdrawn", id),
+            &translate!("proposal {} withdrawn", id),
             json,
         );
     }
     let view = all(connection)?.into_iter().find(|view| view.proposal.id == *id);
     let ProposalView { proposal, effects: changes, .. } = view.ok_or_else(|| {
-        Failure::rejected(translate!("there is no proposal {}", id)).help("`fen proposals` lists what waits")
+        Failure::rejected(translate!("proposal {} does not exist", id)).help("`fen proposals` lists the pending proposals")
     })?;
     // The hash ensures that the approved proposal is the one shown here, even if something changes in
     // between.
@@ -146,7 +146,7 @@ pub(crate) fn approve(arguments: &Approve, json: bool) -> Result<Exit, Failure> 
     print_stdout(&if json {
         format!("{}\n", serde_json::json!({"id": id, "operation": proposal.operation, "done": text}))
     } else {
-        translate!("{}\n  {}, asked for by {}: {}\n", text, proposal.operation, proposal.by, proposal.text)
+        translate!("{}\n  {}, requested by {}: {}\n", text, proposal.operation, proposal.by, proposal.text)
             + &effects(&changes)
     })?;
     Ok(Exit::Done)

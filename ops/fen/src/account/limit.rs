@@ -12,9 +12,9 @@ use serde_json::json;
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen account limit 1001 500.00 --data ./books
-  fen account limit 1001 0 --data ./books          no further than what is there
+  fen account limit 1001 0 --data ./books          no overdraft
 
-What is overdrawn already stays so. Exit codes: 0 set, 1 refused.")]
+An existing overdraft is not affected. Exit codes: 0 set, 1 rejected.")]
 pub(crate) struct Arguments {
     /// The account's id.
     #[arg(value_name = "ACCOUNT", value_parser = id)]
@@ -39,7 +39,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         "Account {} may be overdrawn by {}.\n{}",
         name,
         money(ledger, minor_units),
-        next_step("to look at it", &format!("account {name}"), &arguments.books)
+        next_step("to view it", &format!("account {name}"), &arguments.books)
     );
     print_outcome(&outcome, &[("account_id", arguments.account)], &message, json)
 }

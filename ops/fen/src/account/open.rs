@@ -45,7 +45,7 @@ fn currency(code: &str) -> Result<Currency, String> {
     })?;
     match currency.replaced_by() {
         Some(new) => Err(translate!(
-            "{} was replaced by {}: accounts in it stay, new ones are in {}",
+            "{} was replaced by {}: existing accounts remain, but new ones must use {}",
             currency,
             new,
             new
@@ -75,14 +75,14 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     if outcome.is_duplicate() && overdraft.is_some() {
         // The limit may have been changed since the account was opened.
         let current_limit = connection.position(AccountId::new(id))?.map_or(0, |position| position.limit.get());
-        limit = translate!(", may be overdrawn by {}: `fen account limit` changes that", money(ledger, current_limit));
+        limit = translate!(", may be overdrawn by {}: change this with `fen account limit`", money(ledger, current_limit));
     }
     let message = translate!(
         "Opened account {} in {}{}.\n{}",
         name,
         arguments.currency,
         limit,
-        next_step("to look at it", &format!("account {name}"), &arguments.books)
+        next_step("to view it", &format!("account {name}"), &arguments.books)
     );
     print_outcome(&outcome, &[("id", id)], &message, json)
 }

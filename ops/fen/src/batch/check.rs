@@ -20,7 +20,7 @@ use std::path::PathBuf;
   fen batch check salaries.xml --data ./books
 
 With --data or --endpoint, also checks accounts and loans, and finds payments that an earlier file already made.")]
-#[command(mut_arg("data", |data| data.help("The ledger's data directory: checks the file against its books")))]
+#[command(mut_arg("data", |data| data.help("The ledger's data directory, to check the file against the ledger")))]
 pub(super) struct Arguments {
     #[command(flatten)]
     file: FileArguments,

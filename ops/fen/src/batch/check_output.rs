@@ -95,12 +95,12 @@ pub(super) fn check_text(path: &Path, check: &Check) -> String {
     };
     if let Some(state) = check.existing_state {
         push_line(&translate!(
-            "it was submitted already and is {}: submitted again, it goes on from there",
+            "it was already submitted and is {}: submitting it again resumes it",
             translate(state.name())
         ));
     }
     if file.needs_release {
-        push_line(translate("a second person must release it"));
+        push_line(translate("it needs approval by a second person"));
     }
     if let Some(day) = day(file.first_on.get()).filter(|_| file.first_on.get() > today.number()) {
         let requested = checked.first_on.unwrap_or(today);
@@ -109,16 +109,16 @@ pub(super) fn check_text(path: &Path, check: &Check) -> String {
         } else {
             ""
         };
-        push_line(&translate!("the first of it is for {}{}", day, reason));
+        push_line(&translate!("its first items are due on {}{}", day, reason));
     }
     for line in moved_lines(&check.inspection, &check.rescheduled) {
         push_line(&line);
     }
     push_errors(&mut push_line, checked.errors, "would be refused as written", &checked.listed_errors);
-    push_errors(&mut push_line, check.rejections.count, "the books would refuse", &check.rejections.examples);
+    push_errors(&mut push_line, check.rejections.count, "would be rejected by the ledger", &check.rejections.examples);
     if !checked.duplicates.is_empty() {
         push_line(&translate!(
-            "{} ids stand there more than once; only the first of each would be done",
+            "{} ids occur more than once; only the first item with each would be executed",
             checked.duplicates.len()
         ));
     }
@@ -129,7 +129,7 @@ pub(super) fn check_text(path: &Path, check: &Check) -> String {
         ));
     }
     if !check.needs_review() {
-        push_line(translate("nothing is wrong with it"));
+        push_line(translate("no problems found"));
     }
     out
 }
@@ -175,7 +175,7 @@ pub(super) fn repeats_text(repeats: &Duplicates) -> String {
     }
     out.push_str("\n  ");
     out.push_str(&if repeats.new_count == 0 {
-        translate!("nothing of the file is new")
+        translate!("the file has no new items")
     } else {
         new_items_text(repeats)
     });
@@ -189,7 +189,7 @@ fn changed_amount_text(repeat: &Duplicate) -> String {
     let currency = currency_code(repeat.ledger);
     if repeat.is_paid {
         translate!(
-            "\n    item {} '{}': {} {} was paid by '{}', this is {}",
+            "\n    item {} '{}': {} {} was paid by '{}', but this file has {}",
             position,
             id,
             before,
@@ -199,7 +199,7 @@ fn changed_amount_text(repeat: &Duplicate) -> String {
         )
     } else {
         translate!(
-            "\n    item {} '{}': {} {} is to be paid by '{}', this is {}",
+            "\n    item {} '{}': {} {} is to be paid by '{}', but this file has {}",
             position,
             id,
             before,
@@ -211,7 +211,8 @@ fn changed_amount_text(repeat: &Duplicate) -> String {
 }
 
 /// The remedy for an amount that differs from the one already paid.
-const CHANGED_AMOUNT_HELP: &str = "to correct an amount, pay the difference in an item with an id of its own, or take the first payment back and confirm this one";
+const CHANGED_AMOUNT_HELP: &str = "to correct an amount, pay the difference in an item with a new id, or reverse the first payment and \
+     confirm this one";
 
 /// Formats the items that no earlier file has paid, one line per listed item.
 fn new_items_text(repeats: &Duplicates) -> String {
@@ -236,8 +237,8 @@ fn push_remainder(out: &mut String, total: u64, listed_count: usize) {
 pub(super) fn skipped_text(repeats: &Duplicates) -> String {
     let skipped = plural(
         repeats.count,
-        "item is left out: an earlier file has paid it",
-        "items are left out: earlier files have paid them",
+        "item is skipped: an earlier file has paid it",
+        "items are skipped: earlier files have paid them",
     );
     let mut out = format!("{} {}", count(repeats.count), translate(skipped));
     out.extend(repeats.samples.iter().filter(|repeat| repeat.is_changed()).map(changed_amount_text));
@@ -251,7 +252,7 @@ fn moved_lines(validated: &FileInspection, moved: &[MovedItems]) -> Vec<String> 
     let mut lines = Vec::new();
     if let Some(day) = validated.starts_on {
         lines.push(translate!(
-            "the books know no business date yet: they begin on {}, the day of the first loan",
+            "the ledger has no business date yet: it will start on {}, the date of the first loan",
             day
         ));
     }

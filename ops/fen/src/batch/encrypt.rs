@@ -36,7 +36,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let directory = in_data_dir.or_else(|| arguments.files.clone()).unwrap_or_else(|| super::location::FILES.into());
     let io_failure = |error: std::io::Error| {
         Failure::unreachable(format!("{}: {error}", directory.display()))
-            .help("is the key the one under which they were encrypted? Older keys stand below the new one")
+            .help("check that this is the key they were encrypted with; older keys go on the lines below \
+                 the new one")
     };
     let source = match (&arguments.key, &arguments.key_command) {
         // Later commands may run in a different working directory.
@@ -49,7 +50,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         format!("{}\n", serde_json::json!({"files": total, "encrypted_now": newly_encrypted}))
     } else {
         translate!(
-            "{} payment {} in {} {} encrypted, {} of them just now; so are those to come\n",
+            "{} payment {} in {} {} encrypted, {} of them by this command; future files will be \
+             encrypted too\n",
             count(total),
             plural(total, "file", "files"),
             directory.display(),

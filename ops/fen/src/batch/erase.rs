@@ -37,10 +37,10 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let entry = find(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
     if !entry.state.has_ended() {
         return Err(Failure::rejected(translate!(
-            "'{}' has not ended: some of it is still to be done",
+            "'{}' is not finished: some items are still to be executed",
             arguments.message_id
         ))
-        .help("erase it when `fen batch status` says done, or cancel it first"));
+        .help("erase it once `fen batch status` shows it as done, or cancel it first"));
     }
     let erased = bank.files().erase(&entry, arguments.item.as_deref());
     let erased = erased.map_err(|error| entry_failure(&entry, error))?;
@@ -57,7 +57,7 @@ pub(super) fn print_erased(
     if !erased.missing.is_empty() {
         let missing = erased.missing.join("; ");
         return Err(Failure::unreachable(translate!("not erased on every node: {}", missing)).help(
-            "a node that was away erases it when it is back; to be sure, give the same command again then",
+            "a node that was down erases it when it returns; run the same command again then to confirm",
         ));
     }
     let text = match (json, erased.existed) {

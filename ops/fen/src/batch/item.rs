@@ -45,7 +45,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let item = Item { end_to_end_id: arguments.end_to_end_id.clone(), ..Item::default() };
     if item.name().is_none() {
         return Err(Failure::usage(
-            "END_TO_END_ID names no item: give the item's end-to-end or instruction id",
+            "END_TO_END_ID does not identify an item: specify the item's end-to-end id or instruction id",
         ));
     }
     let id = FileIds::from_key(entry.file.key).item(&item, 0);
@@ -67,7 +67,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             }
             (Some(transfer), None) => translate!("transferred\n{}", transfer_text(transfer)),
             (None, _) => translate!(
-                "nothing of it is in the books; the file is {}: `fen batch result {}` tells of each item\n",
+                "nothing was booked for this item; the file is {}: `fen batch result {}` shows each \
+                 item's result\n",
                 translate(entry.state.name()),
                 arguments.message_id
             ),
@@ -82,5 +83,5 @@ fn transfer_text(transfer: &Transfer) -> String {
     let ledger = transfer.ledger.get();
     let (sum, currency) = (unsigned_money(ledger, transfer.amount.get()), currency(ledger));
     let (from, to) = (account_name(transfer.debit_account_id), account_name(transfer.credit_account_id));
-    translate!("{} {} from {} to {}, stamp {}\n", sum, currency, from, to, transfer.timestamp)
+    translate!("{} {} from {} to {}, timestamp {}\n", sum, currency, from, to, transfer.timestamp)
 }

@@ -84,7 +84,7 @@ pub(super) fn json(entries: &[BatchEntry]) -> String {
 /// Formats files as a table. `now` is set if another process may be executing them.
 pub(super) fn table(entries: &[BatchEntry], now: Option<Timestamp>) -> String {
     if entries.is_empty() {
-        return translate!("no file was submitted yet\n");
+        return translate!("no files have been submitted yet\n");
     }
     let columns = [
         Column::Text("message id"),
@@ -121,7 +121,7 @@ fn state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
     let is_active =
         now.is_some_and(|now| now.get().saturating_sub(entry.changed_at.get()) <= PAUSE_NANOSECONDS);
     match entry.state {
-        BatchState::AwaitsRelease => translate!("awaits release"),
+        BatchState::AwaitsRelease => translate!("awaiting approval"),
         BatchState::GoesOn if is_active => {
             let rate = throughput(entry)
                 .map_or_else(String::new, |(rate, _)| translate!(", {} a second", format_args!("{rate:.0}")));
@@ -129,9 +129,9 @@ fn state(entry: &BatchEntry, now: Option<Timestamp>) -> String {
         }
         BatchState::GoesOn => translate!("stopped at {}", count(entry.progress.position)),
         BatchState::Posts => translate!("reserved, posted up to {}", count(entry.progress.position)),
-        BatchState::Voids => translate!("let go up to {}", count(entry.progress.position)),
+        BatchState::Voids => translate!("voided up to {}", count(entry.progress.position)),
         BatchState::Waits => day(entry.next_on.get())
-            .map_or_else(|| translate!("waits"), |day| translate!("waits for {}", day)),
+            .map_or_else(|| translate!("waits"), |day| translate!("scheduled for {}", day)),
         BatchState::Done => translate!("done"),
         BatchState::Cancelled => translate!("cancelled at {}", count(entry.progress.position)),
     }
@@ -160,7 +160,7 @@ pub(super) fn run_text(current: &BatchEntry, outcome: Option<&RunResult>, second
     if progress.position > 0 || outcome.is_some() {
         let open = file.items.saturating_sub(progress.taken + progress.refused);
         out += &translate!(
-            "  {} of {} items done, {}; {} refused, {} open\n",
+            "  {} of {} items done, {}; {} rejected, {} open\n",
             count(progress.taken),
             count(file.items),
             moved(file, progress),
@@ -174,7 +174,7 @@ pub(super) fn run_text(current: &BatchEntry, outcome: Option<&RunResult>, second
     if current.state == BatchState::AwaitsRelease {
         let (id, by) = (shell_quote(&file.message_id), &file.submitted_by);
         out += &translate!(
-            "  to release it, by somebody other than {}: fen batch release {}{} --by NAME\n",
+            "  someone other than {} must approve it: fen batch release {}{} --by NAME\n",
             by,
             id,
             books
@@ -201,6 +201,6 @@ mod tests {
         let seconds = |seconds: u64| Some(Timestamp::new(seconds * 1_000_000_000));
         assert_eq!(state(&entry, seconds(3)), "at 20,000 of 50,000, 10000 a second");
         assert_eq!(state(&entry, seconds(13)), "stopped at 20,000");
-        assert_eq!(state(&entry, None), "stopped at 20,000", "who has a directory open is alone there");
+        assert_eq!(state(&entry, None), "stopped at 20,000", "a data directory is opened exclusively");
     }
 }

@@ -109,7 +109,7 @@ fn period(text: &str) -> Result<Period, String> {
     let every = if number.is_empty() { Some(1) } else { number.parse().ok().filter(|every| *every > 0) };
     match (unit, every) {
         (Some(unit), Some(every)) => Ok(Period { unit, every }),
-        _ => Err(translate!("write day, week, month, or several of them, such as 2weeks")),
+        _ => Err(translate!("expected day, week or month, or a multiple such as 2weeks")),
     }
 }
 
@@ -149,11 +149,11 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let status = location.open_existing()?.files().cancel_standing(name, by);
             if let Err(FilesError::Rejected(status)) = &status {
                 let rejected = Failure::rejected(translate!(
-                    "'{}' is not cancelled: {}",
+                    "'{}' was not cancelled: {}",
                     name,
                     i18n::rejection(status.name()).unwrap_or(status.name())
                 ));
-                return Err(rejected.help("`fen batch standing list` shows the instructions there are"));
+                return Err(rejected.help("`fen batch standing list` shows the existing instructions"));
             }
             let status = status.map_err(failure)?;
             print_stdout(&if json {
@@ -165,7 +165,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         }
         Action::Erase { name, place: location } => {
             let erased = location.open_existing()?.files().erase_standing(name).map_err(failure)?;
-            print_erased(&erased, ("name", name), "no text was given with such an instruction", json)
+            print_erased(&erased, ("name", name), "no texts are stored for such an instruction", json)
         }
     }
 }
@@ -192,7 +192,7 @@ fn create(arguments: &Give, json: bool) -> Result<Exit, Failure> {
     } else {
         let counts = [count(summary.created), count(summary.existing), summary.rejected.len().to_string()];
         let mut text =
-            translate!("{} given, {} known already, {} refused\n", counts[0], counts[1], counts[2]);
+            translate!("{} created, {} already existed, {} rejected\n", counts[0], counts[1], counts[2]);
         for (name, reason) in &summary.rejected {
             writeln!(text, "  '{name}': {reason}").expect("writing to a string cannot fail");
         }

@@ -93,7 +93,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
     write_atomically(arguments.out.as_deref(), |out| {
         statement::write_with_context(out, &request, &mut context, &mut pages).map_err(|error| match error {
             StatementError::NotFound => {
-                Failure::rejected(translate!("there is no account {}", arguments.account))
+                Failure::rejected(translate!("account {} does not exist", arguments.account))
             }
             StatementError::Corrupt(reason) => Failure::rejected(reason),
             StatementError::Ledger(failure) => failure,

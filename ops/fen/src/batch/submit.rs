@@ -112,7 +112,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 /// Returns the error for a file that is held because it repeats earlier payments.
 pub(super) fn held_for_repeats(repeats: &Duplicates) -> FileError {
     let remedy = if repeats.new_count == 0 {
-        "nothing of it was done: to pay all of it once more, submit the file again with --confirm-repeats"
+        "nothing was executed: to pay every item again, resubmit the file with --confirm-repeats"
     } else {
         "nothing of it was done: submit the file again with --only-new to pay what is new, or with --confirm-repeats to pay all of it"
     };
@@ -127,9 +127,10 @@ fn rejection(error: &FilesError) -> Option<FileError> {
         FilesError::Stopped(error) => Some(FileError::of(
             Reason::Narrative,
             "",
-            translate!("earlier files cannot be compared: {}", error),
+            translate!("cannot compare with earlier files: {}", error),
         )
-        .help("nothing of it was done; give the same command again, or with --confirm-repeats to go without")),
+        .help("nothing was executed; run the same command again, or add --confirm-repeats to skip the \
+             comparison")),
         FilesError::Store(_)
         | FilesError::Rejected(_)
         | FilesError::Unknown

@@ -49,7 +49,7 @@ pub(super) fn show(options: &Archive, json: bool) -> Result<(), Failure> {
             writeln!(text, "{args}").expect("writing to a string cannot fail");
         };
         for (from, until) in &ranges {
-            line(format_args!("any moment can be restored from {from} to {until}"));
+            line(format_args!("restorable to any point in time from {from} to {until}"));
         }
         let files = |files: u64| format!("{} {}", count(files), plural(files, "file", "files"));
         line(format_args!(
@@ -60,7 +60,7 @@ pub(super) fn show(options: &Archive, json: bool) -> Result<(), Failure> {
         let disposition = match (options.remove, span.is_removed) {
             (_, true) => "were removed",
             (true, false) => "were kept, because the archive fails verification",
-            (false, false) => "may go: --remove",
+            (false, false) => "can be deleted with --remove",
         };
         if span.old_files > 0 {
             let mib = count(span.old_bytes.div_ceil(1 << 20));
@@ -79,9 +79,9 @@ pub(super) fn show(options: &Archive, json: bool) -> Result<(), Failure> {
     match span.corrupt.first() {
         None => Ok(()),
         Some(first) => Err(Failure::rejected(format!(
-            "damaged files: {}; the first: {first}",
+            "corrupt files: {}; the first is {first}",
             count(span.corrupt.len() as u64)
         ))
-        .help("take a backup now: from then on every moment can be restored again")),
+        .help("take a backup now: every point in time after it will be restorable again")),
     }
 }

@@ -42,8 +42,8 @@ impl KeyArguments {
   fen cluster backup /backup/fen --endpoint 127.0.0.1:7001 --certificates fen-dev
   fen cluster backup /backup/fen --key backup.key --endpoint 127.0.0.1:7001 --certificates fen-dev    (encrypted)
 
-The shards are checked against each other: money that left one has arrived on another. An interrupted backup is resumed by the same command.
-Without --key the backup is readable by anybody who has the folder. ops/runbooks/Backup.md explains what else to keep, and how to test a restore.")]
+The shards are reconciled: all money that left one shard must have arrived on another. Rerun the same command to resume an interrupted backup.
+Without --key, anyone with access to the directory can read the backup. ops/runbooks/Backup.md explains what else to back up and how to test a restore.")]
 pub(super) struct Backup {
     /// The folder for the backup; it may have earlier ones.
     #[arg(value_name = "FOLDER")]
@@ -145,7 +145,7 @@ pub(super) fn back_up(options: &Backup, json: bool) -> Result<(), Failure> {
     let is_verified = result.is_checked && result.errors.is_empty();
     let notified = block_on(notify_nodes(&options.reach, is_verified));
     if let Err(error) = notified {
-        eprintln!("fen: the backup is whole, but no node could be told of it: {error}");
+        eprintln!("fen: the backup is complete, but no node could be notified: {error}");
     }
     let BackupOutcome { name, progress, is_checked, errors, corrupt_files: corrupt } = result;
     print_stdout(&if json {
@@ -169,18 +169,19 @@ pub(super) fn back_up(options: &Backup, json: bool) -> Result<(), Failure> {
     })?;
     if errors.is_empty() && !corrupt.is_empty() {
         return Err(Failure::rejected(format!(
-            "this backup is whole, but {} {} of earlier ones {} damaged or gone, the first is {}",
+            "this backup is complete, but {} {} of earlier backups {} corrupt or missing; the first is {}",
             corrupt.len(),
             plural(corrupt.len() as u64, "file", "files"),
             plural(corrupt.len() as u64, "is", "are"),
             corrupt[0]
         ))
-        .help("copy them again from where the folder is kept twice, or remove the backups that need them; and look at the disk"));
+        .help("restore the files from a second copy of the backup directory, or delete the backups that \
+             need them; also check the disk"));
     }
     if errors.is_empty() {
         return Ok(());
     }
-    Err(Failure::rejected(format!("the backup is whole, but the books are not right: {}", errors.join("; ")))
+    Err(Failure::rejected(format!("the backup is complete, but the ledger is inconsistent: {}", errors.join("; ")))
         .help("fen verify --endpoint names the transfers and says what helps; keep the earlier backups until then"))
 }
 
@@ -215,7 +216,7 @@ pub(super) fn restore(options: &Restore, json: bool) -> Result<(), Failure> {
         format!(
             "{}{} of cluster {}: {} {}, on nodes {:?}; start them now: fen start --config ...\n",
             restored.backup,
-            until.map_or(String::new(), |until| format!(", brought to {until},")),
+            until.map_or(String::new(), |until| format!(", restored to {until},")),
             restored.from_cluster,
             restored.shards,
             plural(u64::try_from(restored.shards).unwrap_or(u64::MAX), "shard", "shards"),

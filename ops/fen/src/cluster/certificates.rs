@@ -19,7 +19,7 @@ use std::path::{Path, PathBuf};
   fen cluster status --endpoint node-1.bank.example:7001 --certificates payroll
 
 Run it again to renew certificates, and copy the new files over the old ones: nodes reload them without a restart. Keep authority/authority.key
-off the nodes: who has it can issue certificates.")]
+off the nodes: anyone who has it can issue certificates.")]
 pub(super) struct Issue {
     /// The folder with the certificate authority.
     #[arg(long, value_name = "DIR")]
@@ -46,7 +46,7 @@ pub(super) struct Issue {
 #[command(after_help = "Example:
   fen cluster revoke --authority authority payroll/client.pem
 
-With --endpoint the cluster is told, and all nodes close such connections within seconds:
+With --endpoint the cluster is notified, and all nodes close the affected connections within seconds:
   fen cluster revoke --authority authority payroll/client.pem --endpoint 127.0.0.1:7001 --certificates sun
 
 If this machine cannot reach the cluster, copy authority/revoked.pem to one that can, and run: fen cluster revoke revoked.pem --endpoint ...
@@ -74,7 +74,7 @@ pub(super) fn issue(options: &Issue, json: bool) -> Result<(), Failure> {
     let mut lines = Vec::new();
     if authority.is_new {
         let dir = options.authority.display();
-        lines.push(format!("a new authority is in {dir}; keep {dir}/authority.key where no node runs"));
+        lines.push(format!("created a new CA in {dir}; keep {dir}/authority.key off the nodes"));
     }
     for config in &configs {
         authority.issue_node(config, options.days).map_err(ca_failure)?;
@@ -120,11 +120,13 @@ pub(super) fn revoke(options: &Revoke, json: bool) -> Result<(), Failure> {
     print_stdout(&if json {
         format!("{}\n", json!({"revoked": options.files.len(), "list": crl, "cluster_told": notifies_cluster}))
     } else if notifies_cluster {
-        format!("revoked: {cluster_reply}, and connections and logins that they opened are closed\n")
+        format!("revoked: {cluster_reply}; connections and console sessions that used these certificates are \
+             closed\n")
     } else {
         format!(
-            "revoked in {crl}. No node knows yet: fen cluster revoke {crl} --endpoint ... tells them all, or copy it to each, where \
-             security.revoked in its configuration names it\n"
+            "revoked in {crl}. No node has been notified yet: run fen cluster revoke {crl} \
+             --endpoint ... to notify them all, or copy the file to the path that security.revoked \
+             names in each node's configuration\n"
         )
     })
 }

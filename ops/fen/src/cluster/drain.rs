@@ -10,11 +10,11 @@ pub(super) fn drain(connection: &ClusterArgs, node: u64, json: bool) -> Result<(
         let client = connection.client()?;
         let status = client.status().await.map_err(failure)?;
         let entry = status.nodes.iter().find(|entry| entry.id == node);
-        let entry = entry.ok_or_else(|| Failure::rejected(format!("node {node}: there is no such node")))?;
+        let entry = entry.ok_or_else(|| Failure::rejected(format!("node {node} does not exist")))?;
         // The node itself knows best which groups it leads. A node that is down leads none.
         let target = connection.probe_client(&entry.client_address).map_err(failure)?;
         let target = target.status().await.map_err(|error| {
-            Failure::unreachable(format!("node {node} does not answer, and leads nothing then: {error}"))
+            Failure::unreachable(format!("node {node} is not responding, so it leads no groups: {error}"))
         })?;
         client.drain(&target).await.map_err(failure)
     })?;
@@ -23,6 +23,6 @@ pub(super) fn drain(connection: &ClusterArgs, node: u64, json: bool) -> Result<(
     } else {
         let names: Vec<String> = groups.iter().map(|group| name(*group)).collect();
         let transferred = if names.is_empty() { "nothing".to_owned() } else { names.join(", ") };
-        format!("node {node} leads nothing any more; handed over: {transferred}\n")
+        format!("node {node} is drained; leadership transferred for: {transferred}\n")
     })
 }

@@ -25,7 +25,7 @@ pub(super) fn apply_change(
             return print_stdout(&if json {
                 format!("{}\n", json!({"kept": true, "done": false}))
             } else {
-                "kept; the cluster carries it out: fen cluster status\n".to_owned()
+                "the change is stored and the cluster is carrying it out: see fen cluster status\n".to_owned()
             });
         }
         wait_for_plan(&client, json).await?;

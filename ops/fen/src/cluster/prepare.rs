@@ -25,7 +25,7 @@ const CLUSTER_ID_PLACEHOLDER: &str = "00000000000000000000000000000000";
   fen cluster init bank/node-*/node.toml
   fen cluster status --endpoint 10.0.0.1:7001 --certificates bank/operator
 
-Keep bank/authority off the nodes: who has its key can issue certificates.")]
+Keep bank/authority off the nodes: anyone who has its key can issue certificates.")]
 pub(super) struct Prepare {
     /// A folder that does not exist yet.
     #[arg(value_name = "DIR")]
@@ -39,17 +39,18 @@ pub(super) struct Prepare {
 pub(super) fn prepare(options: &Prepare, json: bool) -> Result<(), Failure> {
     let dir = &options.folder;
     if dir.exists() {
-        return Err(Failure::rejected(format!("{} exists already", dir.display()))
-            .help("name another folder; `fen cluster issue` renews the certificates of a cluster"));
+        return Err(Failure::rejected(format!("{} already exists", dir.display()))
+            .help("specify another directory; to renew the certificates of an existing cluster, use `fen \
+                 cluster issue`"));
     }
     let mut hosts = options.hosts.clone();
     hosts.sort_unstable();
     hosts.dedup();
     if hosts.len() < options.hosts.len() {
-        return Err(Failure::usage("a machine is named twice: each node has one of its own"));
+        return Err(Failure::usage("duplicate host: each node needs its own machine"));
     }
     if let Some(host) = options.hosts.iter().find(|host| !is_host(host)) {
-        return Err(Failure::usage(format!("{host}: name an address or a host, without a port")));
+        return Err(Failure::usage(format!("{host}: expected an IP address or host name, without a port")));
     }
     let cluster = uuid::Uuid::new_v4().simple().to_string();
     let authority = CaDirectory::open_or_create(&dir.join("authority")).map_err(ca_failure)?;
@@ -65,8 +66,8 @@ pub(super) fn prepare(options: &Prepare, json: bool) -> Result<(), Failure> {
         format!("{}\n", json!({"cluster": cluster, "nodes": options.hosts.len(), "folder": dir}))
     } else {
         format!(
-            "the files of {} nodes are in {}/node-*: copy each folder's files to /etc/fen of its machine, and start fen there\n\
-             then: fen cluster init {}/node-*/node.toml\n",
+            "the files of {} nodes are in {}/node-*: copy the files in each directory to /etc/fen on \
+             its machine, and start fen there\nthen: fen cluster init {}/node-*/node.toml\n",
             options.hosts.len(),
             dir.display(),
             dir.display()

@@ -21,7 +21,7 @@ const RESPONSE_BYTES_MAX: u64 = 64 << 10;
   fen cluster ready --config /etc/fen/node.toml
   fen cluster ready --config /etc/fen/node.toml --live
 
-The configuration needs a watch_address. Exit codes: 0 yes, 1 not now, with the reasons, 3 the node does not answer.")]
+The configuration needs a watch_address. Exit codes: 0 ready, 1 not ready (the reasons are printed), 3 the node is not responding.")]
 pub(super) struct Ready {
     /// The node's configuration file.
     #[arg(long, value_name = "FILE.toml")]
@@ -35,11 +35,11 @@ pub(super) fn run(arguments: &Ready, json: bool) -> Result<Exit, Failure> {
     let config = Config::read(&arguments.config).map_err(|error| Failure::usage(error.to_string()))?;
     let address = config.watch_address.ok_or_else(|| {
         Failure::usage("the configuration has no watch_address")
-            .help("add watch_address = \"127.0.0.1:7201\", and start the node again")
+            .help("add watch_address = \"127.0.0.1:7201\" and restart the node")
     })?;
     let path = if arguments.live { "/healthz" } else { "/readyz" };
     let (is_ready, reasons) = get(address, path)
-        .map_err(|error| Failure::unreachable(format!("the node does not answer at {address}: {error}")))?;
+        .map_err(|error| Failure::unreachable(format!("the node is not responding at {address}: {error}")))?;
     let reasons = reasons.trim_end();
     print_stdout(&if json {
         format!("{}\n", json!({"ready": is_ready, "reasons": reasons.lines().collect::<Vec<_>>()}))

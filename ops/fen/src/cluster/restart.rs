@@ -18,7 +18,7 @@ const CAUGHT_UP_LAG_MAX: u64 = 1_000;
 /// Returns the reason why no node may be stopped now, or `None` if it is safe.
 fn restart_blocker(overview: &ClusterStatus) -> Option<String> {
     if let Some((node, error)) = overview.silent.first() {
-        return Some(format!("node {node} does not answer: {error}"));
+        return Some(format!("node {node} is not responding: {error}"));
     }
     if let Some(group) = overview.groups.iter().find(|group| !overview.commits(group)) {
         return Some(format!("{} cannot commit", fen_api::problems::name(group.group)));
@@ -30,7 +30,7 @@ fn restart_blocker(overview: &ClusterStatus) -> Option<String> {
     let lags = overview.groups.iter().flat_map(|group| group.lags.iter().map(move |lag| (group, lag)));
     let mut behind = lags.filter(|(_, lag)| lag.is_unheard || lag.is_silent || lag.entries > CAUGHT_UP_LAG_MAX);
     let (group, lag) = behind.next()?;
-    let state = if lag.is_silent { "does not answer its leader" } else { "has yet to catch up" };
+    let state = if lag.is_silent { "is not responding to its leader" } else { "is still catching up" };
     Some(format!("{}: node {} {state}", fen_api::problems::name(group.group), lag.node))
 }
 
@@ -46,8 +46,8 @@ async fn wait_until_healthy(connection: &ClusterArgs, timeout: Duration) -> Resu
             Err(error) => error.to_string(),
         };
         if started.elapsed() >= timeout {
-            return Err(Failure::rejected(format!("no further node is restarted: {reason}"))
-                .help("`fen cluster status` says what to do; then give the command again"));
+            return Err(Failure::rejected(format!("rolling restart stopped: {reason}"))
+                .help("`fen cluster status` shows what to do; then rerun the command"));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -72,7 +72,7 @@ async fn restart_one(connection: &ClusterArgs, node: &wire::Node, before: &Clust
             return Ok(overview);
         }
         if started.elapsed() >= TIMEOUT {
-            return Err(Failure::unreachable(format!("node {} has not started again", node.id))
+            return Err(Failure::unreachable(format!("node {} did not restart", node.id))
                 .help("see its log: journalctl -u fen"));
         }
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -88,7 +88,7 @@ pub(super) fn restart(connection: &ClusterArgs, only: Option<u64>, json: bool) -
             nodes.iter().filter(|node| only.is_none_or(|only| only == node.id)).collect();
         if selected.is_empty() {
             return Err(Failure::rejected(format!(
-                "node {}: there is no such node",
+                "node {} does not exist",
                 only.unwrap_or_default()
             )));
         }
@@ -98,7 +98,7 @@ pub(super) fn restart(connection: &ClusterArgs, only: Option<u64>, json: bool) -
             let release = overview.releases.iter().find(|info| info.node == node.id);
             let release = release.map_or("", |info| &info.release);
             if !json {
-                print_stdout(&format!("node {} has started again, release {release}\n", node.id))?;
+                print_stdout(&format!("node {} restarted, release {release}\n", node.id))?;
             }
             restarted.push(json!({"node": node.id, "release": release}));
         }

@@ -33,8 +33,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 The file:
   site = \"north\"                                            # this site's name
-  backup = \"/backup/fen\"                                    # backups of the cluster that is followed
-  archive = \"/mnt/archive/fen\"                              # its log archive, shared or copied; the same folder on all nodes here
+  backup = \"/backup/fen\"                                    # backups of the primary cluster
+  archive = \"/mnt/archive/fen\"                              # its log archive, shared or copied; the same path on all nodes of this site
   nodes = [\"node-1.toml\", \"node-2.toml\", \"node-3.toml\"]     # this site's nodes: a new cluster id, empty data directories
 
 If the nodes are on different machines, run the same command on each with --node ID. ops/runbooks/SecondSite.md explains all steps.")]
@@ -65,7 +65,7 @@ impl StandbySite {
         let text = fen_tabular::read_document_file(file).map_err(|error| invalid(error.to_string()))?;
         let site: Self = fen_tabular::from_toml(&text).map_err(invalid)?;
         if site.site.trim().is_empty() || site.nodes.is_empty() {
-            return Err(invalid("site and nodes: a standby has a name and nodes".to_owned()));
+            return Err(invalid("site and nodes: a standby needs a name and at least one node".to_owned()));
         }
         let dir = std::path::absolute(file).map_err(|error| invalid(error.to_string()))?;
         let dir = dir.parent().unwrap_or(Path::new("/"));
@@ -97,7 +97,8 @@ pub(super) fn follow(options: &Follow, json: bool) -> Result<(), Failure> {
         format!("{}\n", json!({"site": site, "backup": backup, "from": from, "nodes": restored.nodes}))
     } else {
         format!(
-            "site {} follows cluster {}, from {} on, on nodes {:?}; start them now: fen start --config ...\n",
+            "site {} is a standby of cluster {}, starting from {}, on nodes {:?}; start them now: \
+             fen start --config ...\n",
             site.site, restored.from_cluster, restored.backup, restored.nodes
         )
     })
@@ -108,12 +109,12 @@ fn confirm_by_typing(given: Option<&str>, expected: &str, prompt: &str) -> Resul
     let given = match given {
         Some(given) => given.to_owned(),
         None if confirm::is_interactive() => confirm::prompt_line(prompt)?,
-        None => return Err(Failure::usage(format!("nobody is there to confirm it: --confirm {expected}"))),
+        None => return Err(Failure::usage(format!("cannot prompt for confirmation without a terminal: use --confirm {expected}"))),
     };
     if given.trim() == expected {
         return Ok(());
     }
-    Err(Failure::rejected(format!("'{}' is not {expected}: nothing was done", given.trim())))
+    Err(Failure::rejected(format!("'{}' does not match {expected}: nothing was changed", given.trim())))
 }
 
 /// A site's status, with the standby's errors as its directory's leader reports them. Other nodes do not know them.

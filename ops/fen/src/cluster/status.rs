@@ -41,7 +41,7 @@ fn health_of(node: u64, result: Result<wire::HealthReply, ClientError>) -> Optio
         Err(ClientError::Refused(_)) => None,
         Err(error) => Some(wire::HealthReply {
             node,
-            refusals: vec![format!("it does not say whether it is well: {error}")],
+            refusals: vec![format!("its health check failed: {error}")],
             ..wire::HealthReply::default()
         }),
     }
@@ -88,13 +88,13 @@ pub(super) async fn fetch(connection: &ClusterArgs) -> Result<ClusterStatus, Fai
 /// Summarises whether payments work, which is what an on-call engineer needs first.
 fn payment_summary(overview: &ClusterStatus) -> String {
     if overview.reply.nodes.is_empty() {
-        return "it takes no part".to_owned();
+        return "this node is not part of the cluster".to_owned();
     }
     if overview.reply.standby.is_some() {
         return "a standby".to_owned();
     }
     if overview.reply.fence.is_some() {
-        return "it serves nobody any more".to_owned();
+        return "this site is fenced".to_owned();
     }
     let shards = overview.groups.iter().filter(|group| group.group > 0);
     let (paying, stopped): (Vec<_>, Vec<_>) = shards.partition(|group| overview.commits(group));
@@ -116,9 +116,9 @@ pub(super) fn text(overview: &ClusterStatus) -> String {
     let problems = overview.troubles();
     if overview.reply.nodes.is_empty() && problems.is_empty() {
         text.push_str(
-            ": this node knows of no cluster\n  \
-             if it was a member, its folder is lost or not mounted: start its peers and ask them, and found nothing\n  \
-             if the cluster has never run, it is not founded yet: fen cluster init\n",
+            ": this node knows of no cluster\n  if it was a member, its data directory is lost or \
+             not mounted: start its peers and query them, and do not run init\n  if the cluster has \
+             never run, it is not initialised yet: fen cluster init\n",
         );
         return text;
     }
@@ -147,7 +147,7 @@ pub(super) fn text(overview: &ClusterStatus) -> String {
         ));
     }
     for step in &overview.plan {
-        line(format_args!("  under way: {step}"));
+        line(format_args!("  in progress: {step}"));
     }
     if let Some(versions) = overview.versions() {
         line(format_args!("  {versions}"));
@@ -155,11 +155,12 @@ pub(super) fn text(overview: &ClusterStatus) -> String {
     match overview.reply.access.as_str() {
         "open" => {
             line(format_args!(
-                "  access is open: everybody who is let in may do everything (docs/access.md)"
+                "  access is open: every authenticated client may do everything (docs/access.md)"
             ));
         }
         "watched" => line(format_args!(
-            "  access is watched: what is not granted is logged, and done; fen access close puts grants in force"
+            "  access is watched: actions without a grant are logged but allowed; fen access close \
+             enforces grants"
         )),
         // Either closed, as it should be, or a release that does not report the mode.
         _other => {}
@@ -172,13 +173,13 @@ pub(super) fn text(overview: &ClusterStatus) -> String {
     }
     for group in &overview.groups {
         let leader = match group.leader {
-            0 => "nobody leads".to_owned(),
+            0 => "no leader".to_owned(),
             node => format!("node {node} leads"),
         };
         let slots = if group.group == 0 { String::new() } else { format!(", {} of 4096 slots", group.slots) };
         let behind = group.lags.iter().filter(|lag| lag.entries > 0);
         let behind: Vec<String> =
-            behind.map(|lag| format!("; node {} lacks {}", lag.node, count(lag.entries))).collect();
+            behind.map(|lag| format!("; node {} lags by {}", lag.node, count(lag.entries))).collect();
         let behind = behind.concat();
         line(format_args!(
             "  {}: {leader}, term {}, entry {} applied, voters {:?}{slots}{behind}",

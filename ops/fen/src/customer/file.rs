@@ -48,7 +48,7 @@ pub(super) fn report_lagging_nodes(lagging_nodes: &[String]) {
     if !lagging_nodes.is_empty() {
         eprintln!(
             "fen: {}",
-            translate!("these nodes have yet to hear of it, and will: {}", lagging_nodes.join("; "))
+            translate!("these nodes have not received the change yet and will catch up: {}", lagging_nodes.join("; "))
         );
     }
 }
@@ -90,7 +90,7 @@ pub(super) fn find(options: &Find, json: bool) -> Result<Exit, Failure> {
         });
         print_stdout(&print::table(&columns, rows))?;
     }
-    if found.is_empty() { Err(Failure::rejected("nobody has such a name")) } else { Ok(Exit::Done) }
+    if found.is_empty() { Err(Failure::rejected("no customer matches")) } else { Ok(Exit::Done) }
 }
 
 /// Enter customers from a CSV, or change those that are there.
@@ -98,10 +98,10 @@ pub(super) fn find(options: &Find, json: bool) -> Result<Exit, Failure> {
 #[command(after_help = "Example:
   fen customer import customers.csv --data ./books
 
-The file needs a column with the customer's number and one with names; addresses, identity numbers, telephones, e-mails and notes are taken
-where there are some. Columns are known by their usual names in English, Chinese and German: 'customer number', '客户号', 'name', '姓名'. Empty
-cells change nothing, so the same file can be imported again. Names go into the customer file, never into the books: docs/customers.md.
-Exit codes: 0 all were entered, 1 some rows were refused.")]
+The file needs a column with the customer's number and one with names; addresses, identity numbers, telephones, e-mails and notes are imported
+if present. Columns are recognised by their usual names in English, Chinese and German: 'customer number', '客户号', 'name', '姓名'. Empty
+cells change nothing, so the same file can be imported again. Names go into the customer file, never into the ledger: docs/customers.md.
+Exit codes: 0 all were imported, 1 some rows were rejected.")]
 pub(super) struct Import {
     /// The CSV; - reads standard input.
     #[arg(value_name = "FILE")]
@@ -114,7 +114,7 @@ pub(super) struct Import {
 }
 
 fn encoding(name: &str) -> Result<TextEncoding, String> {
-    TextEncoding::from_label(name).ok_or_else(|| translate!("'{}' is no encoding such as gb18030", name))
+    TextEncoding::from_label(name).ok_or_else(|| translate!("'{}' is not a known encoding, such as gb18030", name))
 }
 
 /// Runs the [`Import`] command.
@@ -134,7 +134,7 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
     let mut rows = CustomerImport::open(reader, options.encoding).map_err(|reason| invalid_input(&reason))?;
     let unknown = rows.unknown_columns().join(", ");
     if !unknown.is_empty() {
-        eprintln!("fen: {}", translate!("these columns are not known and not kept: {}", unknown));
+        eprintln!("fen: {}", translate!("ignoring unknown columns: {}", unknown));
     }
     let (mut imported, mut rejected, mut batch, mut lagging_nodes) = (0_u64, Vec::new(), Vec::new(), Vec::new());
     let mut is_finished = false;
@@ -153,7 +153,7 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
                 }
                 Err(error) => {
                     return Err(
-                        Failure::from(error).help(translate!("{} customers were entered before", imported))
+                        Failure::from(error).help(translate!("{} customers were imported before the error", imported))
                     );
                 }
             }
@@ -171,7 +171,7 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
         if rejected.len() > REPORTED_ROWS_MAX {
             eprintln!("fen: {}", translate!("and {} more rows", rejected.len() - REPORTED_ROWS_MAX));
         }
-        print_stdout(&translate!("Entered {}, refused {} rows.\n", customers(imported), rejected.len()))?;
+        print_stdout(&translate!("Imported {}, rejected {} rows.\n", customers(imported), rejected.len()))?;
     }
     Ok(if rejected.is_empty() { Exit::Done } else { Exit::Rejected })
 }
@@ -181,9 +181,9 @@ pub(super) fn import(options: &Import, json: bool) -> Result<Exit, Failure> {
 #[command(after_help = "Example:
   fen customer erase 1001 --data ./books
 
-The customer must have no money and no loan left. Accounts and payments stay in the books, under the customer's number. In backups the name
-can be read until the copies of the keys expire. On a terminal, fen asks first.
-Exit codes: 0 erased, 1 refused.")]
+The customer must have no money and no loan left. Accounts and payments stay in the ledger, under the customer's number. In backups the name
+can be read until the copies of the keys expire. On a terminal, fen asks for confirmation.
+Exit codes: 0 erased, 1 rejected.")]
 pub(super) struct Erase {
     /// The customer's number, or one of the customer's accounts.
     #[arg(value_name = "CUSTOMER", value_parser = id)]
@@ -199,12 +199,12 @@ pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
         None => {}
         Some(item) => {
             return Err(
-                unsettled(&item).help("settle it first: who has money here, or owes some, has a name")
+                unsettled(&item).help("settle it first: a customer with funds or debts must remain identifiable")
             );
         }
     }
     if confirm::is_interactive()
-        && !confirm::prompt_yes_no(&translate!("Erase all that is kept of customer {}, for good?", number))?
+        && !confirm::prompt_yes_no(&translate!("Permanently erase all personal data of customer {}?", number))?
     {
         return Err(Failure::rejected("nothing was erased"));
     }
@@ -222,7 +222,7 @@ pub(super) fn erase(options: &Erase, json: bool) -> Result<Exit, Failure> {
 pub(super) fn unsettled(item: &Unsettled) -> Failure {
     Failure::rejected(match item {
         Unsettled::Account(account) => translate!("account {} is not settled", print::id(account.get())),
-        Unsettled::Loan(loan) => translate!("loan {} is not paid back", loan),
+        Unsettled::Loan(loan) => translate!("loan {} is not repaid", loan),
     })
 }
 
@@ -253,7 +253,7 @@ impl Folders {
 #[command(after_help = "Example:
   fen customer backup /backup/customers --keys /safe/customers --data ./books
 
-Copies of keys older than --key-days are deleted: from then on nobody reads in any backup who was erased before.")]
+Copies of keys older than --key-days are deleted. After that, customers who were erased earlier cannot be read from any backup.")]
 pub(super) struct Backup {
     #[command(flatten)]
     folders: Folders,
@@ -287,8 +287,8 @@ pub(super) fn backup(options: &Backup, json: bool) -> Result<Exit, Failure> {
 #[command(after_help = "Example:
   fen customer restore /backup/customers --keys /safe/customers --data ./books
 
-What was changed since the copy stays. Of a cluster, name the data directory of a node that is stopped: the others hear of it when it is
-back.")]
+Changes made since the backup are kept. For a cluster, specify the data directory of a stopped node: the other nodes receive the data when it
+restarts.")]
 pub(super) struct Restore {
     #[command(flatten)]
     folders: Folders,

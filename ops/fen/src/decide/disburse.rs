@@ -12,16 +12,17 @@ pub(super) fn check(books: &dyn Connection, product: u128, decider: &Decider) ->
     let command = json!({"op": "lookup_products", "ids": [product.to_string()]});
     let found = execute(books, &command)?.result;
     let Some(ledger) = found["ledger"].as_u64() else {
-        return Err(Failure::rejected(format!("there is no product {}", print::id(product))));
+        return Err(Failure::rejected(format!("product {} does not exist", print::id(product))));
     };
     let currency = decider.policy().currency;
     if ledger != u64::from(currency.number()) {
-        let message = format!("the policy is in {currency}, product {} in another currency", print::id(product));
+        let message = format!("the policy is in {currency}, but product {} is in a different currency", print::id(product));
         return Err(Failure::rejected(message));
     }
     if books.day_end_status()?.business_date.is_none() {
         let message =
-            "the books have no business date yet: pay out a first loan by `fen loan disburse --on DATE`";
+            "the ledger has no business date yet: disburse a first loan with `fen loan disburse --on \
+             DATE`";
         return Err(Failure::usage(message));
     }
     Ok(())

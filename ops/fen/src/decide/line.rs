@@ -43,7 +43,7 @@ impl<'b> PolicyCache<'b> {
             Err(invalid) => return Ok(Err(invalid)),
         };
         fields.retain(|(name, _)| !NON_CASE_FIELDS.contains(&name.as_ref()));
-        let LoadedPolicy { line_decider, feature_order } = self.loaded.get_mut(&loaded).expect("it was opened");
+        let LoadedPolicy { line_decider, feature_order } = self.loaded.get_mut(&loaded).expect("the policy was just loaded");
         let decider = line_decider.credit.decider();
         let mut reader = FeatureReader::with_order(decider.schema(), std::mem::take(feature_order));
         let case_context = ParseContext { policy: decider.policy(), decided_at: &|_| now() };

@@ -118,7 +118,7 @@ pub(super) fn format_decision(
     let name = case.id.clone().unwrap_or_else(|| format!("line {line}"));
     let outcome = match decision.outcome {
         PolicyOutcome::Approve => "approved",
-        PolicyOutcome::Refer => "for a person to decide",
+        PolicyOutcome::Refer => "referred for manual review",
         PolicyOutcome::Refuse => "refused",
     };
     let limit = decision.limit.map_or(String::new(), |limit| {
@@ -129,11 +129,11 @@ pub(super) fn format_decision(
     let periods = decision.periods.map_or(String::new(), |periods| format!(", {periods} periods"));
     let cause = match decision.cause {
         Cause::Score => "",
-        Cause::Stopped => "; decisions are stopped",
-        Cause::Unseen => "; it has numbers that the model never met",
-        Cause::AboveLimit => "; more is asked for than the band's limit",
-        Cause::AboveAutomatic => "; more is asked for than is approved without a person",
-        Cause::Sandbox => "; the model has approved as much as it may while it is tried out",
+        Cause::Stopped => "; automatic decisions are stopped",
+        Cause::Unseen => "; some values were never seen in the model's training",
+        Cause::AboveLimit => "; the requested amount exceeds the band's limit",
+        Cause::AboveAutomatic => "; the requested amount exceeds the automatic approval limit",
+        Cause::Sandbox => "; the model has reached its sandbox approval limit",
     };
     let reasons: Vec<String> = reasons(decision).iter().map(ReasonJson::to_text).collect();
     let reasons =
@@ -143,9 +143,9 @@ pub(super) fn format_decision(
         not_recorded.map_or(String::new(), |status| format!("  not recorded: {}\n", explain_rejection(status)));
     let paid_out = result.disbursement.map_or(String::new(), |paid_out| {
         if paid_out.is_disbursed() {
-            format!("  paid out: loan {}\n", print::id(paid_out.loan_id))
+            format!("  disbursed: loan {}\n", print::id(paid_out.loan_id))
         } else {
-            format!("  not paid out: {}\n", paid_out.status.name().replace('_', " "))
+            format!("  not disbursed: {}\n", paid_out.status.name().replace('_', " "))
         }
     });
     let (score, band) = (decision.score, decision.band);
@@ -158,13 +158,15 @@ pub(super) fn format_decision(
 fn explain_rejection(status: AgreementStatus) -> String {
     let help = match status.name() {
         "exists_with_different_decision" => {
-            "this id was decided before, for another account, from other features or by another policy; a new case needs a new id"
+            "this id was already decided with a different account, features or policy; a new case \
+             needs a new id"
         }
         "consent_withdrawn" => {
-            "the customer withdrew a consent that it stands on; decide without that record"
+            "the customer withdrew a consent on which the decision relies; decide without that record"
         }
         "customer_shares_no_facts" => {
-            "the customer did not agree that facts about him are shared (`fen customer --shares-facts`); decide without these records"
+            "the customer has not agreed to data sharing (`fen customer --shares-facts`); decide \
+             without these records"
         }
         other => return other.replace('_', " "),
     };

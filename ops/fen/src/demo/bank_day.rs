@@ -74,40 +74,41 @@ impl BankDay<'_> {
         if statuses == expected {
             return Ok(());
         }
-        Err(Failure::rejected(format!("the tour expected {expected:?}, the ledger said {statuses:?}")))
+        Err(Failure::rejected(format!("the tour expected {expected:?}, but the ledger returned {statuses:?}")))
     }
 
     fn open_accounts(&mut self) -> Result<(), Failure> {
         self.append(&heading("1. Accounts"));
         let accounts = ACCOUNTS.map(|(_, id, flags)| account(id, flags));
         self.ledger.create_accounts(&accounts).map_err(|error| ledger_stopped(&error))?;
-        self.append("Four accounts in yuan. Only the bank's cash may owe more than it has.\n");
+        self.append("Four accounts in yuan. Only the bank's cash account may be overdrawn.\n");
         self.balances()
     }
 
     fn salary_and_card(&mut self) -> Result<(), Failure> {
-        self.append(&heading("2. A salary, and a card at the baker's"));
+        self.append(&heading("2. A salary, and a card payment at the baker's"));
         self.post(&[payment(1, CASH, ANNA, 500_000)], &[CreateTransferStatus::Created])?;
         self.post(&[payment(1, CASH, ANNA, 500_000)], &[CreateTransferStatus::Exists])?;
         let reserve =
             Transfer { flags: TransferFlags::PENDING, timeout: WEEK, ..payment(2, ANNA, BAKER, 4_000) };
         self.post(&[reserve], &[CreateTransferStatus::Created])?;
         self.append(
-            "Anna's salary of 5,000.00 is posted. Sent again under the same id it answers `exists`: once is enough.\n\
-             Her card reserves 40.00 for the baker; it would lapse by itself after a week.\n",
+            "Anna's salary of 5,000.00 is posted. A retry with the same id returns `exists`, so it \
+             is posted only once.\nHer card reserves 40.00 for the baker; the reservation would \
+             expire after a week.\n",
         );
         self.balances()
     }
 
     fn rejected_rent(&mut self) -> Result<(), Failure> {
-        self.append(&heading("3. The rent does not fit"));
+        self.append(&heading("3. Insufficient funds for the rent"));
         let rent = payment(3, ANNA, LANDLORD, 498_000);
         self.post(&[rent], &[CreateTransferStatus::ExceedsCredits])?;
         self.post(&[rent], &[CreateTransferStatus::IdAlreadyFailed])?;
         self.append(
-            "The landlord asks for 4,980.00. Anna has 5,000.00, but 40.00 are reserved: `exceeds_credits`.\n\
-             A retry under the same id answers `id_already_failed`, whatever she has by then: what was refused\n\
-             once stays refused.\n",
+            "The landlord requests 4,980.00. Anna has 5,000.00, but 40.00 are reserved: \
+             `exceeds_credits`.\nA retry with the same id returns `id_already_failed`, whatever her \
+             balance is by then: a rejected\ntransfer stays rejected.\n",
         );
         Ok(())
     }
@@ -122,12 +123,12 @@ impl BankDay<'_> {
             ..payment(4, AccountId::ZERO, AccountId::ZERO, 2_500)
         };
         self.post(&[post], &[CreateTransferStatus::Created])?;
-        self.append("25.00 of the 40.00 are posted, 15.00 come back to Anna in the same moment.\n");
+        self.append("25.00 of the 40.00 are posted, and 15.00 are released to Anna at the same time.\n");
         self.balances()
     }
 
     fn chain(&mut self) -> Result<(), Failure> {
-        self.append(&heading("5. All or none"));
+        self.append(&heading("5. All or nothing"));
         let linked = |transfer| Transfer { flags: TransferFlags::LINKED, ..transfer };
         let chain = [
             linked(payment(5, ANNA, LANDLORD, 400_000)),
@@ -143,8 +144,9 @@ impl BankDay<'_> {
         ];
         self.post(&chain, &[CreateTransferStatus::Created; 3])?;
         self.append(
-            "Three linked transfers, the last of which the baker cannot pay: none is posted. With a sum that he can\n\
-             pay all three are, each seeing the ones before it.\n",
+            "Three linked transfers, the last of which the baker cannot pay: none is posted. With an \
+             amount that the baker\ncan pay, all three are posted, each seeing the effects of the \
+             ones before it.\n",
         );
         self.balances()
     }

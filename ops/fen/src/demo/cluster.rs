@@ -52,7 +52,7 @@ struct Portfolio {
 /// Bootstraps the demo cluster in a directory and runs the scenario. The nodes run until the cluster is
 /// dropped. If the cluster is to be kept, they also serve the console.
 pub(super) fn run(directory: &Path, is_kept: bool) -> Result<(ClusterDemo, LocalCluster), Failure> {
-    let fault = |error: &dyn std::fmt::Display| Failure::unreachable(format!("three nodes: {error}"));
+    let fault = |error: &dyn std::fmt::Display| Failure::unreachable(format!("three-node demo: {error}"));
     let port = Layout::free_port(3).map_err(|error| fault(&error))?;
     let files = Layout { nodes: 3, port, is_plaintext: false, hosts: Hosts::Loopback }
         .files(directory)
@@ -125,7 +125,7 @@ async fn kill_the_leader(
     stop.store(true, Ordering::Relaxed);
     let mut acknowledged = Vec::new();
     for payer in payers {
-        let result = payer.await.map_err(|error| Failure::rejected(format!("a payer ended: {error}")))?;
+        let result = payer.await.map_err(|error| Failure::rejected(format!("a payer task failed: {error}")))?;
         acknowledged.extend(result?);
     }
     Ok((acknowledged, gap_ms))
@@ -144,7 +144,7 @@ async fn send_payments(
         let batch: Vec<_> = (next..next + BATCH).map(|id| payment(id, BANK, PAYEE, 1)).collect();
         for outcome in client.create_transfers(&batch).await.map_err(failure)? {
             if !matches!(outcome.status, CreateTransferStatus::Created | CreateTransferStatus::Exists) {
-                return Err(Failure::rejected(format!("a payment was refused: {}", outcome.status)));
+                return Err(Failure::rejected(format!("a payment was rejected: {}", outcome.status)));
             }
         }
         acknowledged.extend(batch.iter().map(|payment| payment.id));
@@ -175,7 +175,7 @@ fn borrower(number: u128) -> String {
 async fn execute(client: &Client, command: &Value) -> Result<Vec<Value>, Failure> {
     let reply = client.execute(&command.to_string()).await.map_err(failure)?;
     let reply: Value = serde_json::from_str(&reply)
-        .map_err(|error| Failure::unreachable(format!("the cluster's answer is not JSON: {error}")))?;
+        .map_err(|error| Failure::unreachable(format!("the cluster's response is not JSON: {error}")))?;
     let results = reply["results"].as_array().cloned().unwrap_or_default();
     // The client retries after a timeout, so work that was already done returns a duplicate status.
     let is_done = |status: &&str| ["created", "exists", "day_already_closed"].contains(status);
@@ -183,7 +183,7 @@ async fn execute(client: &Client, command: &Value) -> Result<Vec<Value>, Failure
         results.iter().filter_map(|result| result["status"].as_str()).find(|status| !is_done(status));
     match rejected {
         Some(status) => {
-            Err(Failure::rejected(format!("the tour expected created, the cluster said {status}")))
+            Err(Failure::rejected(format!("the tour expected status created, but the cluster returned {status}")))
         }
         None => Ok(results),
     }
@@ -230,20 +230,19 @@ impl ClusterDemo {
         let Portfolio { loans, past_due, principal, paid } = &self.portfolio;
         let money = |minor: u128| print::unsigned_money(156, minor);
         let verdict_line = if self.is_verified {
-            "All three nodes added everything up again and have the same books.".to_owned()
+            "All three nodes verified the ledger and hold identical copies.".to_owned()
         } else {
-            format!("THE BOOKS ARE NOT RIGHT: {}", self.errors.join("; "))
+            format!("THE LEDGER FAILED VERIFICATION: {}", self.errors.join("; "))
         };
         format!(
-            "{}Three processes on this machine keep one book among them, each answer durable on two of them before it\n\
-             is given. Four clients pay in batches of {BATCH}; the leader is killed among them (signal 9), and the\n\
-             clients go on with the next one after {} ms:\n\n  \
-             acknowledged {:>10}\n  lost         {:>10}\n  doubled      {:>10}\n{}\
-             {} loans of 1,200.00 are paid out in one batch, and three month-ends collect their instalments; every\n\
-             tenth borrower has spent the money elsewhere.\n\n  \
-             loans        {:>10}\n  past due     {:>10}\n  owed         {:>10}\n  repaid       {:>10}\n{}\
-             {}{verdict_line}\n",
-            heading("11. Three nodes, and the leader is killed"),
+            "{}Three processes on this machine replicate one ledger; each write is durable on two of \
+             them before it is\nacknowledged. Four clients pay in batches of {BATCH}. The leader is \
+             killed under load (signal 9), and the\nclients resume with the new leader after {} \
+             ms:\n\n  acknowledged {:>10}\n  lost         {:>10}\n  duplicated   {:>10}\n{}{} loans \
+             of 1,200.00 are disbursed in one batch, and three month-ends collect their instalments; \
+             every\ntenth borrower has already spent the money.\n\n  loans        {:>10}\n  past \
+             due     {:>10}\n  owed         {:>10}\n  repaid       {:>10}\n{}{}{verdict_line}\n",
+            heading("11. Leader failover on three nodes"),
             self.gap_ms,
             count(self.acknowledged),
             count(self.lost),

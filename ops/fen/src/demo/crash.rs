@@ -49,7 +49,7 @@ pub(super) fn crash_and_recover(ledger_dir: &Path) -> Result<CrashReport, Failur
     let acknowledged = send_load(&mut child);
     let killed = child.kill().and_then(|()| child.wait());
     let acknowledged = acknowledged?;
-    killed.map_err(|error| Failure::unreachable(format!("the process could not be killed: {error}")))?;
+    killed.map_err(|error| Failure::unreachable(format!("cannot kill the process: {error}")))?;
 
     let started = Instant::now();
     let ledger = open(ledger_dir)?;
@@ -59,7 +59,7 @@ pub(super) fn crash_and_recover(ledger_dir: &Path) -> Result<CrashReport, Failur
 
 fn start(ledger_dir: &Path) -> Result<Child, Failure> {
     let spawn_error =
-        |error: std::io::Error| Failure::unreachable(format!("a second process cannot be started: {error}"));
+        |error: std::io::Error| Failure::unreachable(format!("cannot start a second process: {error}"));
     let program = std::env::current_exe().map_err(spawn_error)?;
     Command::new(program)
         .args(["exec", "--data", path_text(ledger_dir)?])
@@ -72,7 +72,7 @@ fn start(ledger_dir: &Path) -> Result<Child, Failure> {
 /// Sends batches and counts the acknowledged transfers. The last batch is sent without waiting for its
 /// response.
 fn send_load(child: &mut Child) -> Result<u64, Failure> {
-    let exited_early = || Failure::rejected("the process ended before it was killed");
+    let exited_early = || Failure::rejected("the process exited before it was killed");
     let mut input = child.stdin.take().ok_or_else(exited_early)?;
     let mut responses = BufReader::new(child.stdout.take().ok_or_else(exited_early)?);
     let mut acknowledged = 0_u64;
@@ -141,12 +141,13 @@ impl CrashReport {
     pub(super) fn describe(&self) -> String {
         let (sent, durable) = self.unacknowledged;
         format!(
-            "{}A second process posts batches of {} to these books, each answered only when it is durable.\n\
-             After {} answers, with one batch under way, it is killed (signal 9). Opened again:\n\n  \
-             acknowledged {:>10}\n  lost         {:>10}\n  doubled      {:>10}\n\n\
-             Of the batch under way {} of {} were durable; a client sends it again and gets `exists` for what is\n\
-             there. The books were open again after {:.0} ms, {} log entries replayed.\n",
-            heading("9. The lights go out"),
+            "{}A second process posts batches of {} to this ledger, each acknowledged only once it \
+             is durable.\nAfter {} responses, with one batch in flight, it is killed (signal 9). \
+             After reopening:\n\n  acknowledged {:>10}\n  lost         {:>10}\n  doubled      \
+             {:>10}\n\nOf the in-flight batch, {} of {} were durable; a client retries it and gets \
+             `exists` for those.\nThe ledger was open again after {:.0} ms, with {} log entries \
+             replayed.\n",
+            heading("9. Crash recovery"),
             count(u64::try_from(BATCH).unwrap_or_default()),
             count(u64::try_from(ACKNOWLEDGED_BATCHES).unwrap_or_default()),
             count(self.acknowledged),

@@ -53,7 +53,7 @@ fn expect_status(actual: &str, expected: &str) -> Result<(), Failure> {
     if actual == expected {
         return Ok(());
     }
-    Err(Failure::rejected(format!("the tour expected {expected}, the ledger said {actual}")))
+    Err(Failure::rejected(format!("the tour expected {expected}, but the ledger returned {actual}")))
 }
 
 fn earmarked_funds(connection: &dyn Connection) -> Result<String, Failure> {
@@ -71,10 +71,11 @@ fn earmarked_funds(connection: &dyn Connection) -> Result<String, Failure> {
     expect_status(&pay(connection, "80105", FUND, STAFF, 15_000_000)?, "exceeds_day_max")?;
     send(connection, &json!({"op": "day_end", "through": "2026-12-31"}))?;
     Ok(format!(
-        "{}A city gives a firm 500,000.00, for wages alone, 200,000.00 a day at most. Wages of 150,000.00 are paid. A shop is\n\
-         refused (`payee_not_allowed`), and so are more wages on the same day (`exceeds_day_max`). When the year is closed,\n\
-         what is left goes back: the city has {} again.\n",
-        heading("6. Money with a purpose"),
+        "{}A city gives a firm 500,000.00, for wages only and at most 200,000.00 a day. Wages of \
+         150,000.00 are paid. A payment\nto a shop is rejected (`payee_not_allowed`), and so are \
+         more wages on the same day (`exceeds_day_max`). When the year is\nclosed, the remainder is \
+         returned: the city has {} again.\n",
+        heading("6. Earmarked funds"),
         balance(connection, CITY)?
     ))
 }
@@ -112,10 +113,11 @@ fn found(connection: &dyn Connection) -> Result<String, Failure> {
     let found = connection.run_report(question::Receivables(vec![RECEIVABLE.parse().unwrap_or_default()]))?.pop().flatten();
     expect_status(&found.map(|found| found.outstanding.to_string()).unwrap_or_default(), "0")?;
     Ok(format!(
-        "{}A carmaker owes its seat supplier 1,000,000.00 by the end of March, and confirms it. The supplier pays its steel with\n\
-         a part of that claim, 400,000.00. The steelmaker sells it to the bank at a discount, and has {proceeds} at once. On\n\
-         the due day the carmaker pays who holds the claim then: the bank 400,000.00, the seat supplier {}.\n",
-        heading("7. A claim that is passed on and sold"),
+        "{}A carmaker owes its seat supplier 1,000,000.00 by the end of March, and confirms it. The \
+         supplier pays for its steel with\npart of that receivable, 400,000.00. The steelmaker sells \
+         it to the bank at a discount, and has {proceeds} at once. On\nthe due date the carmaker \
+         pays the current holders: the bank 400,000.00, the seat supplier {}.\n",
+        heading("7. A receivable is assigned and sold"),
         balance(connection, SEATS)?
     ))
 }
@@ -127,9 +129,10 @@ fn decision(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Failure> 
     }
     let output = decide::decide_one(&dir.join(POLICY[0].0), books.as_ref(), &CASE.replace('\n', ""))?;
     Ok(format!(
-        "{}Somebody asks for 50,000.00. A scorecard decides, and the ledger's signed history keeps the hashes of model, features\n\
-         and result, so that an auditor can repeat it bit for bit:\n\n  {}\n",
-        heading("8. A loan that a model decides"),
+        "{}A customer applies for 50,000.00. A scorecard decides, and the ledger's signed history \
+         stores the hashes of model, features\nand result, so that an auditor can reproduce it bit \
+         for bit:\n\n  {}\n",
+        heading("8. A credit decision by a model"),
         output.trim_end().replace('\n', "\n  ")
     ))
 }

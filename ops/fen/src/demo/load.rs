@@ -42,7 +42,7 @@ pub(super) fn run(ledger: &Ledger) -> Result<LoadReport, Failure> {
     let mut await_batch = |ticket: fen_ledger::Ticket| -> Result<(), Failure> {
         let reply = ticket.wait().map_err(|error| ledger_stopped(&error))?;
         let fen_ledger::Reply::Transfers(outcomes) = reply else {
-            return Err(Failure::rejected("the ledger answered another command"));
+            return Err(Failure::rejected("unexpected reply type from the ledger"));
         };
         let created =
             |status: fen_book::CreateTransferStatus| status == fen_book::CreateTransferStatus::Created;
@@ -92,9 +92,10 @@ impl LoadReport {
         };
         let rate = format!("{:.0}", self.per_second()).parse::<u64>().unwrap_or_default();
         format!(
-            "{}{} payments between {} accounts in {:.2} s: {} a second, each durable before it was answered.\n\
-             A short run in the same process as the tour; `fen bench` measures in earnest.{build}\n",
-            heading("10. How fast"),
+            "{}{} payments between {} accounts in {:.2} s: {} per second, each durable before it was \
+             acknowledged.\nThis is a short run inside the tour's process; use `fen bench` for real \
+             measurements.{build}\n",
+            heading("10. Throughput"),
             count(self.transfers),
             count(ACCOUNTS),
             self.seconds,

@@ -57,7 +57,7 @@ pub(super) fn adjust(arguments: &Adjust, json: bool) -> Result<Exit, Failure> {
         "user_data_128": entry.user_data_128.to_string()});
     let outcome = send(books.as_ref(), &json!({"op": "create_transfers", "events": [event]}))?;
     let message = translate!(
-        "Debited {} and credited {} {}; it counts on {}.\n  entry {}",
+        "Debited {} and credited {} {}, effective {}.\n  entry {}",
         print::id(*debit),
         print::id(*credit),
         order::money(ledger, amount),

@@ -76,7 +76,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let missing = comparison.missing.iter().map(|missing| {
         let accounts = plural(missing.accounts, "account", "accounts");
-        translate!("{} has no place: {} {}", missing.description(), count(missing.accounts), accounts)
+        translate!("{} is not mapped to the chart: {} {}", missing.description(), count(missing.accounts), accounts)
     });
     let errors: Vec<String> =
         missing.chain(comparison.unknown).map(|problem| format!("{}: {problem}", path.display())).collect();
@@ -86,7 +86,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         return Err(failure);
     }
     let advice =
-        translate("add codes and roles to accounts of the chart, or these lines with your number and name");
+        translate("add the codes and roles to accounts in the chart, or add these lines with your own number \
+             and name");
     Err(failure.help(format!("{advice}:\n\n{}", remedies.join("\n\n"))))
 }
 
@@ -129,7 +130,7 @@ fn to_text(chart: &Chart, comparison: &ChartComparison, is_standalone: bool) -> 
     let mut out = translate!("{}, in {}\n\n{}\n", chart.name, chart.currency, print::table(&columns, rows));
     if !comparison.unused.is_empty() {
         let codes: Vec<String> = comparison.unused.iter().map(ToString::to_string).collect();
-        out += &translate!("No account in the books has code {} yet.\n", codes.join(", "));
+        out += &translate!("No account in the ledger has code {} yet.\n", codes.join(", "));
     }
     out += &match (is_standalone, comparison.missing.is_empty() && comparison.unknown.is_empty()) {
         (true, _) => {
@@ -137,7 +138,7 @@ fn to_text(chart: &Chart, comparison: &ChartComparison, is_standalone: bool) -> 
                 "Nothing has two places. With --data or --endpoint the chart is held against the books.\n"
             )
         }
-        (false, true) => translate!("Everything in the books has one place.\n"),
+        (false, true) => translate!("Everything in the ledger maps to exactly one account.\n"),
         (false, false) => String::new(),
     };
     out

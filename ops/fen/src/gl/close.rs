@@ -95,7 +95,7 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
     let notes = notes(&omissions, period, &chart_arguments.arguments());
     if *preview {
         print_stdout(&translate!(
-            "Events would bear no value date up to {} any more; nothing is posted.\n{}",
+            "Value dates up to {} would no longer be accepted; nothing is posted.\n{}",
             last,
             notes
         ))?;
@@ -107,7 +107,7 @@ fn close_months(arguments: &Arguments, (first, last): (Day, Day), json: bool) ->
         fields.insert("forgotten".to_owned(), json!(omissions));
     }
     let message = translate!(
-        "Closed {} to {}: no event bears a value date up to {} any more.\n{}",
+        "Closed {} to {}: value dates up to {} are no longer accepted.\n{}",
         first,
         last,
         last,
@@ -121,7 +121,7 @@ fn notes(omissions: &[Omission], year: BusinessYear, ledger_arguments: &str) -> 
     if omissions.is_empty() {
         return String::new();
     }
-    let mut out = translate!("\nSeems forgotten:\n");
+    let mut out = translate!("\nPossibly missed:\n");
     for omission in omissions {
         writeln!(out, "  {omission}").expect("writing to a string cannot fail");
     }
@@ -159,7 +159,7 @@ fn to_text(chart: &Chart, closing: &Closing, posted_counts: Option<(usize, usize
     let columns = [
         Column::Text(sense("account (of a chart)")),
         Column::Text("name"),
-        Column::Text("in the books"),
+        Column::Text("ledger account"),
         Column::Text("currency"),
         Column::Number("debit"),
         Column::Number("credit"),
@@ -187,7 +187,7 @@ fn to_text(chart: &Chart, closing: &Closing, posted_counts: Option<(usize, usize
         .unwrap_or_default();
     let summary = match posted_counts {
         None => translate!("Nothing was posted: this is a preview.\n"),
-        Some((0, _)) => translate!("{} was closed before; nothing was posted again.\n", year),
+        Some((0, _)) => translate!("{} was already closed; nothing was posted again.\n", year),
         Some((posted, _)) => {
             let transfers = plural(posted as u64, "transfer", "transfers");
             translate!("Closed {} to {}: {} {}.\n", year, retained, count(posted as u64), transfers)

@@ -21,8 +21,8 @@ use std::path::PathBuf;
   fen gl positions --data ./books
   fen gl positions --endpoint 127.0.0.1:7001 --certificates fen-dev
 
-A position is what the bank has of a currency minus what it owes, without this year's income and expense in that currency: they are shown
-beside it, and join it when the year is closed. `fen gl revalue --preview` shows what both are worth.")]
+A position is the bank's assets minus its liabilities in a currency. This year's income and expense in that currency are shown separately
+and added to the position when the year is closed. `fen gl revalue --preview` shows the value of both.")]
 pub(super) struct Positions {
     #[command(flatten)]
     charted: ChartArguments,
@@ -35,9 +35,9 @@ pub(super) struct Positions {
   fen gl revalue --rates rates.csv --data ./books
   fen gl revalue --rates rates.csv --on 2026-12-31 --data ./books
 
-A line of the rates file is USD,7.1054. An optional column `per` says how many units the rate is for, and `date` from which day it is: the latest
-up to the business date is used. Entries are booked on the business date, so revalue before day-end. Income in foreign currencies counts at the
-rate of its day, and what its value has changed since is a gain or a loss. Safe to repeat.
+A line of the rates file looks like USD,7.1054. The optional column `per` gives the number of units that the rate is for, and `date` the day
+from which it applies: the latest rate up to the business date is used. Entries are booked on the business date, so revalue before day-end.
+Foreign currency income is converted at the rate of its day; any later change in value is a gain or a loss. Safe to repeat.
 Exit codes: 0 done, 1 a rate is missing.")]
 pub(super) struct Revalue {
     #[command(flatten)]
@@ -60,8 +60,8 @@ pub(super) struct Revalue {
   fen gl exchange 1001 1002 1000.00 --rates rates.csv --preview --data ./books
 
 Like `fen pay`, it debits FROM and credits TO. So to buy dollars with the bank's own cash, FROM is its dollar account, and the amount is in dollars.
-The margin is shown and booked to an account of its own. All entries are booked together or not at all. With --id the command is safe to repeat.
-Exit codes: 0 done, 1 refused.")]
+The margin is shown and booked to a separate account. All entries are booked atomically. With --id the command is safe to repeat.
+Exit codes: 0 done, 1 rejected.")]
 pub(super) struct Exchange {
     /// The account that pays.
     #[arg(value_name = "FROM", value_parser = id)]
@@ -92,7 +92,7 @@ pub(super) struct Exchange {
 fn percent(text: &str) -> Result<u128, String> {
     let parts = Money::parse(text, 4).map(Money::get).filter(|parts| *parts < PARTS);
     parts.ok_or_else(|| {
-        translate!("'{}' is no margin: write per cent like 0.5, below 100, with four decimals at most", text)
+        translate!("invalid margin '{}': use a percentage like 0.5, below 100, with at most four decimals", text)
     })
 }
 
@@ -112,7 +112,7 @@ pub(super) fn positions(arguments: &Positions, json: bool) -> Result<Exit, Failu
     for omitted in exchange::unmapped_foreign_balances(connection.as_ref(), &chart)? {
         eprintln!(
             "fen: {}",
-            translate!("left out: {}; `fen gl chart FILE` with the books lists the lines to add", omitted)
+            translate!("not included: {}; run `fen gl chart FILE` against the ledger to list the lines to add", omitted)
         );
     }
     if json {
@@ -206,7 +206,7 @@ pub(super) fn revalue(arguments: &Revalue, json: bool) -> Result<Exit, Failure> 
     let out = print::table(&columns, revalued.iter().map(row));
     let summary = match (arguments.preview, posted) {
         (true, _) => translate!("\nNothing was posted: this is a preview.\n"),
-        (false, 0) => translate!("\nEvery position stands at what it is worth; nothing was posted.\n"),
+        (false, 0) => translate!("\nEvery position is already at its current value; nothing was posted.\n"),
         (false, posted) => translate!("\nPosted {} {}.\n", posted, plural(posted as u64, "entry", "entries")),
     };
     print_stdout(&(out + &summary))?;
@@ -249,7 +249,7 @@ pub(super) fn exchange(arguments: &Exchange, json: bool) -> Result<Exit, Failure
                 print::id(id)
             )
         }
-        Some(false) => translate!("This was done before; nothing was done again.\n"),
+        Some(false) => translate!("This was already processed and was not repeated.\n"),
     })?;
     Ok(Exit::Done)
 }

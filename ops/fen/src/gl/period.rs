@@ -36,7 +36,7 @@ impl ReportPeriod {
     /// Parses `2026`, `2026-11`, `2026-Q4` or `2026-04..2027-03`.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let invalid =
-            || translate!("invalid period '{}': write 2026, 2026-11, 2026-Q4 or 2026-04..2027-03", text);
+            || translate!("invalid period '{}': use 2026, 2026-11, 2026-Q4 or 2026-04..2027-03", text);
         if let Some((from, to)) = text.split_once("..") {
             let ((first, _), (_, last)) = month(from).zip(month(to)).ok_or_else(invalid)?;
             return if first < last { Ok(Self::Span(BusinessYear { first, last })) } else { Err(invalid()) };
@@ -98,7 +98,7 @@ pub(super) fn reopen(arguments: &Reopen, json: bool) -> Result<Exit, Failure> {
     let (first, _) = arguments.period.days(year_start_month)?;
     let connection = arguments.charted.books.open()?;
     let outcome = send(connection.as_ref(), &json!({"op": "reopen_period", "from": first.to_string()}))?;
-    print_outcome(&outcome, &[], &translate!("Value dates from {} on are taken again.", first), json)
+    print_outcome(&outcome, &[], &translate!("Value dates from {} onwards are accepted again.", first), json)
 }
 
 #[cfg(test)]

@@ -21,9 +21,9 @@ use std::path::{Path, PathBuf};
   fen gl reconcile 1101 all-accounts.sta --statement-of DE89370400440532013000 --data ./books
   fen gl reconcile 1101 statement.csv --map bank.toml --data ./books
 
-Where the files have statements of several accounts, --statement-of names the one. A CSV needs a mapping, as `fen import` does. Entries match by reference and amount, or else by amount within --days days. The open entries explain
-the difference between the two balances.
-Exit codes: 0 nothing is open, 1 something is open, or a statement is incomplete.")]
+If the files contain statements of several accounts, select one with --statement-of. A CSV needs a mapping, as for `fen import`.
+Entries match by reference and amount, or else by amount within --days days. The open entries explain the difference between the two balances.
+Exit codes: 0 no open entries, 1 there are open entries or a statement is incomplete.")]
 pub(super) struct Arguments {
     /// Our nostro account: the one for the money that we have at the other bank.
     #[arg(value_name = "ACCOUNT", value_parser = id)]
@@ -59,12 +59,12 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         .find(|currency| currency.number() != ledger)
     {
         let message = translate!(
-            "the statement is in {}, and account {} in {}",
+            "the statement is in {}, but account {} is in {}",
             currency,
             print::id(arguments.account),
             print::currency(ledger)
         );
-        return Err(Failure::rejected(message).help("name our account in that currency"));
+        return Err(Failure::rejected(message).help("specify the nostro account for that currency"));
     }
     let reconciled = reconcile(connection.as_ref(), AccountId::new(arguments.account), &statements, arguments.days)?;
     let unbooked: Vec<&(NotBooked, BankEntry)> =
@@ -87,7 +87,8 @@ struct StatementFindings<'s> {
 fn describe_missing(ledger: u32, part: MissingPart) -> String {
     match part {
         MissingPart::End((day, balance)) => format!(
-            "the statement that begins on {day} with {} has no closing balance: it breaks off; fetch it again",
+            "the statement that begins on {day} with {} is truncated: it has no closing balance; \
+             download it again",
             print::money(ledger, balance)
         ),
         MissingPart::Between((closed_on, closing), (opened_on, opening)) => format!(
@@ -143,13 +144,13 @@ fn select_account(
     if let Some(name) = requested {
         selected.retain(|statement| statement.belongs_to(name));
     } else if selected.iter().any(is_other) {
-        let message = translate!("the statements are of several accounts: {}", names.join(", "));
+        let message = translate!("the statements are for several accounts: {}", names.join(", "));
         let last = print::shell_quote(names.last().map_or("ACCOUNT", String::as_str));
-        return Err(Failure::usage(message).help(translate!("say which is meant: --statement-of {}", last)));
+        return Err(Failure::usage(message).help(translate!("select one: --statement-of {}", last)));
     }
     if selected.is_empty() {
-        let message = translate!("there is no statement of account {}", requested.unwrap_or_default());
-        return Err(Failure::usage(message).help(translate!("the statements are of {}", names.join(", "))));
+        let message = translate!("there is no statement for account {}", requested.unwrap_or_default());
+        return Err(Failure::usage(message).help(translate!("the statements are for {}", names.join(", "))));
     }
     let is_ours =
         |statement: &BankStatement| statement.currency.is_none_or(|currency| currency.number() == ledger);
@@ -173,20 +174,20 @@ fn format_text(ledger: u32, reconciled: &Reconciliation, StatementFindings { unb
         vec![entry.booked_on.to_string(), money(entry.amount), reference + &transfer]
     };
     let (first, last) = reconciled.days;
-    let match_label = print::plural(reconciled.matched as u64, "entry agrees", "entries agree");
+    let match_label = print::plural(reconciled.matched as u64, "entry matches", "entries match");
     let (currency, matched) = (print::currency(ledger), count(reconciled.matched as u64));
     let mut out = translate!("from {} to {}, in {}: {} {}\n", first, last, currency, matched, match_label);
     if !reconciled.only_theirs.is_empty() {
-        out += &translate!("\nonly on the other bank's statement; book them here, or ask there\n\n");
+        out += &translate!("\nonly on the other bank's statement; book them here, or query them with that bank\n\n");
         out += &print::table(&columns, reconciled.only_theirs.iter().map(theirs));
     }
     if !reconciled.only_ours.is_empty() {
-        out += &translate!("\nonly in our books; the other bank has not booked them yet, or never will\n\n");
+        out += &translate!("\nonly in our ledger; the other bank has not booked them yet, or never will\n\n");
         out += &print::table(&columns[..3], reconciled.only_ours.iter().map(ours));
     }
     if !unbooked.is_empty() {
         out +=
-            &translate!("\nleft out: these stand in the files, and the other bank has not booked them\n\n");
+            &translate!("\nskipped: these are listed in the files, but the other bank has not booked them\n\n");
         let row = |(reason, entry): &&(NotBooked, BankEntry)| {
             vec![
                 entry.booked_on.to_string(),
@@ -205,7 +206,7 @@ fn format_text(ledger: u32, reconciled: &Reconciliation, StatementFindings { unb
     }
     if let Some((theirs, carried)) = reconciled.their_balance.zip(reconciled.carried_forward()) {
         balances.push(vec![translate!("their balance"), money(theirs)]);
-        balances.push(vec![translate!("open before these days"), money(carried)]);
+        balances.push(vec![translate!("open before this period"), money(carried)]);
     }
     out.push('\n');
     out += &print::table(&[Column::Text(""), Column::Number("")], balances);
@@ -213,7 +214,7 @@ fn format_text(ledger: u32, reconciled: &Reconciliation, StatementFindings { unb
         out.extend(["\n", message, "\n"]);
     }
     if reconciled.is_reconciled() && missing.is_empty() {
-        out += &translate!("\nNothing is open.\n");
+        out += &translate!("\nThere are no open entries.\n");
     }
     out
 }

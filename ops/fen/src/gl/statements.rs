@@ -44,9 +44,9 @@ struct Shared {
   fen gl balance-sheet 2026-12-31 --detail 1310 --data ./books
   fen gl balance-sheet 2026-12-31 --rates rates.csv --endpoint 127.0.0.1:7001 --certificates fen-dev
 
-Each currency balances by itself. The result of a year that is not closed is shown under equity. Overdrawn accounts of customers are assets: where
-the chart names no place for them (`overdrawn`), they have a line of their own.
-Exit codes: 0 the balance sheet balances, 1 it does not, or something is missing in the chart.")]
+Each currency balances separately. The result of a year that is not closed is shown under equity. Overdrawn customer accounts are assets: if
+the chart specifies no account for them (`overdrawn`), they get a separate line.
+Exit codes: 0 the balance sheet balances, 1 it does not, or the chart is incomplete.")]
 pub(super) struct BalanceSheet {
     /// The business date.
     #[arg(value_name = "DATE", value_parser = ids::day)]
@@ -121,7 +121,7 @@ pub(super) fn balance_sheet(arguments: &BalanceSheet, json: bool) -> Result<Exit
         };
         let sheets: String = sheets.iter().map(format_one).collect();
         let help = translate!(
-            "\nWhat is behind a figure: fen gl balance-sheet {} --detail ACCOUNT{}\n",
+            "\nTo break down an amount: fen gl balance-sheet {} --detail ACCOUNT{}\n",
             date,
             shared.charted.arguments()
         );
@@ -224,7 +224,7 @@ fn format_sheet(chart: &Chart, sheets: &[&BalanceSheetReport], headings: Option<
         translate!("Assets equal liabilities and equity.")
     } else {
         translate!(
-            "They differ by {}: what no revaluation has posted yet, and roundings.",
+            "They differ by {}, due to unposted revaluations and rounding.",
             money(ledger, net_total.net().1)
         )
     };
@@ -251,7 +251,7 @@ pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
     let Income { from, to, shared } = arguments;
     if from > to {
         return Err(
-            Failure::usage(translate!("{} is after {}", from, to)).help("state the first day, then the last")
+            Failure::usage(translate!("{} is after {}", from, to)).help("specify the first day, then the last")
         );
     }
     let chart = shared.charted.read()?;
@@ -297,7 +297,7 @@ pub(super) fn income(arguments: &Income, json: bool) -> Result<Exit, Failure> {
         translate!("\nThere was no income and no expense.\n")
     } else {
         translate!(
-            "\nWhat is behind a figure: fen gl income {} {} --detail ACCOUNT{}\n",
+            "\nTo break down an amount: fen gl income {} {} --detail ACCOUNT{}\n",
             from,
             to,
             shared.charted.arguments()
@@ -397,12 +397,14 @@ fn detail(
     };
     if found.iter().any(|source_account| source_account.was_closed) {
         out += &translate!(
-            "A year was closed in these days: statements show that transfer, the balances here leave it out.\n"
+            "A year was closed in this period: account statements show the closing transfer, but \
+             these balances exclude it.\n"
         );
     }
     if has_more {
         out +=
-            &translate!("There are more accounts: --limit tells more of them, `fen search accounts` all.\n");
+            &translate!("There are more accounts: raise --limit to list more, or use `fen search accounts` to \
+                 list all.\n");
     }
     print_stdout(&out)?;
     Ok(Exit::Done)

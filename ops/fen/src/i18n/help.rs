@@ -121,7 +121,7 @@ pub(super) fn value_help_texts(argument: &Arg) -> Vec<String> {
 }
 
 /// Formats a translated usage error with its suggestions.
-#[expect(clippy::wildcard_enum_match_arm, reason = "clap may add kinds, and says all others in English")]
+#[expect(clippy::wildcard_enum_match_arm, reason = "clap may add error kinds; all others fall back to English")]
 fn format_usage_error(error: &clap::Error) -> String {
     let context = |kind| error.get(kind).map(ToString::to_string).unwrap_or_default();
     let (argument, value) = (context(ContextKind::InvalidArg), context(ContextKind::InvalidValue));

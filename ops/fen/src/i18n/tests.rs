@@ -231,7 +231,7 @@ fn every_language_covers_exactly_the_staff_texts() {
         let list = |texts: Vec<&str>| format!("{texts:#?}");
         assert!(
             missing.is_empty() && stale.is_empty() && duplicates.is_empty(),
-            "{}, {count} texts\nmissing:{}\nsaid nowhere:{}\ntwice:{}",
+            "{}, {count} texts\nmissing:{}\nunused:{}\nduplicated:{}",
             language.locale,
             list(missing.iter().map(String::as_str).collect()),
             list(stale),
@@ -311,6 +311,6 @@ fn lower_layer_errors_match_their_templates() {
 fn arguments_follow_the_translation_order() {
     assert_eq!(fill("\nPaid {} from {}.\n", &[&"5.00", &7]), "\nPaid 5.00 from 7.\n");
     assert_eq!(substitute("从 {1} 付 {0}", &[&"5.00", &7]), "从 7 付 5.00");
-    assert_eq!(substitute("{} and {}", &[&"{1}", &"b"]), "{1} and b", "a part is no text");
+    assert_eq!(substitute("{} and {}", &[&"{1}", &"b"]), "{1} and b", "arguments are not expanded as templates");
     assert_eq!((placeholder_count("{} of {}"), placeholder_count("")), (2, 0));
 }

@@ -73,7 +73,9 @@ impl ImportedAccounts {
             Some((&account.name, digits))
         })?;
         Some(format!(
-            "account '{name}' may be {digits} as a spreadsheet has written it, which would be another account; say account.id = \"derived\" in the mapping if it is the account's name"
+            "account '{name}' may be {digits} as formatted by a spreadsheet, which would be a \
+             different account; set account.id = \"derived\" in the mapping if this is the account's \
+             name"
         ))
     }
 
@@ -155,7 +157,7 @@ impl ImportedAccounts {
         let check_ledger = |index: u32| {
             let existing_ledger = self.get(index).ledger;
             let other =
-                || format!("account '{name}' is in ledger {existing_ledger} in an earlier row, here in {ledger}");
+                || format!("account '{name}' is in ledger {existing_ledger} in an earlier row, but in {ledger} here");
             if existing_ledger == ledger { Ok(index) } else { Err(other()) }
         };
         if let Some(index) = self.by_name.get(name) {
@@ -171,7 +173,8 @@ impl ImportedAccounts {
         let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
         if let Some(other) = self.numbers.get(digits).filter(|_| is_number).map(|other| self.get(*other)) {
             return Err(format!(
-                "account '{name}' stands there as '{}', too: a spreadsheet has taken zeros away; import the bank's own files, or save the column as text",
+                "account '{name}' also appears as '{}': a spreadsheet has stripped leading zeros; \
+                 import the bank's original files, or save the column as text",
                 other.name
             ));
         }

@@ -64,7 +64,9 @@ impl LongNumbers {
     fn key_warning(self) -> Option<String> {
         let (line, number) = self.first.filter(|_| self.rounded > 1 && !self.has_exact)?;
         Some(format!(
-            "line {line}: {number} and all other long numbers of the key end in zeros behind their {SPREADSHEET_DIGITS}th digit: if a spreadsheet has rounded them, rows that are in the books are not known again; import the bank's own file"
+            "line {line}: {number} and all other long numbers in the key have only zeros after their \
+             {SPREADSHEET_DIGITS}th digit: if a spreadsheet rounded them, rows already in the ledger \
+             will not be recognised; import the bank's original file"
         ))
     }
 
@@ -72,7 +74,9 @@ impl LongNumbers {
     fn account_warning(self) -> Option<String> {
         let (_, number) = self.first.filter(|_| self.zeros >= SUSPICIOUS_ZEROS && !self.has_exact)?;
         Some(format!(
-            "account {number} ends in zeros behind its {SPREADSHEET_DIGITS}th digit: if a spreadsheet has rounded it, the money of several customers goes to an account that none of them has; import the bank's own file"
+            "account {number} has only zeros after its {SPREADSHEET_DIGITS}th digit: if a \
+             spreadsheet rounded it, several customers' money goes to an account that belongs to \
+             none of them; import the bank's original file"
         ))
     }
 }
@@ -141,7 +145,7 @@ fn signs(files: &[PathBuf], mapping: &Mapping) -> Result<Option<Separators>, Fai
         Failure::rejected(format!(
             "some amounts have a decimal point ('{point}') and others a decimal comma ('{comma}')"
         ))
-        .help("say amount.decimal in the mapping, or correct the file")
+        .help("set amount.decimal in the mapping, or correct the file")
     })
 }
 
@@ -230,7 +234,7 @@ impl FirstPass {
         self.skipped += source.skipped();
         let bad_count = self.bad_count - bad_before;
         if bad_count > 0 {
-            let message = print::plural(bad_count, "row cannot be read", "rows cannot be read");
+            let message = print::plural(bad_count, "row is invalid", "rows are invalid");
             let message = format!("{}: {} {message}, nothing was imported", path.display(), count(bad_count));
             return Err(Failure::rejected(format!("{message}\n{}", self.bad.join("\n")))
                 .help("correct the file, or the mapping's rules for these columns"));
@@ -267,7 +271,7 @@ impl FirstPass {
         let minus = |directions: &MinusInference, prefix: &str| {
             directions.minus().map_err(|ambiguity| {
                 Failure::rejected(format!("{prefix}{ambiguity}; nothing was imported")).help(
-                    "say amount.minus = \"repeats the direction\" or \"reverses the row\" in the mapping",
+                    "set amount.minus = \"repeats the direction\" or \"reverses the row\" in the mapping",
                 )
             })
         };

@@ -164,7 +164,7 @@ impl ColumnIndexes {
 fn column_index<R: Read>(table: &Table<R>, column: &Column) -> Result<usize, String> {
     let width = table.header().len();
     match column {
-        Column::Number(0) => Err("columns are counted from 1".into()),
+        Column::Number(0) => Err("column numbers start at 1".into()),
         Column::Number(number) if width == 0 || *number <= width => Ok(number - 1),
         Column::Number(number) => Err(format!("there is no column {number}")),
         Column::Name(_) if width == 0 => Err(format!("{column} is a name, but the file has no header")),

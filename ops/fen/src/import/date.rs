@@ -11,17 +11,18 @@ use jiff::civil::Date;
 pub(super) fn read_date(text: &str, format: &str) -> Result<u32, String> {
     let invalid = || match parse_serial_date(text) {
         Some(day) => {
-            format!("'{text}' is a spreadsheet's number for {day}: format the column as a date there")
+            format!("'{text}' is a spreadsheet's serial number for {day}: format the column as a date in the \
+                 spreadsheet")
         }
         None => format!("invalid date '{text}': the mapping's date.format is {format}"),
     };
     let date = parse(text, format).ok_or_else(invalid)?;
     if (0..100).contains(&date.year()) {
-        return Err(format!("'{text}' has a year of two digits: say %y instead of %Y in date.format"));
+        return Err(format!("'{text}' has a two-digit year: use %y instead of %Y in date.format"));
     }
     let days = date.duration_since(Date::constant(1970, 1, 1)).as_hours() / 24;
     let day = u32::try_from(days).ok().filter(|days| *days > 0);
-    day.ok_or_else(|| format!("{date} is before 1970-01-02, where stamps begin"))
+    day.ok_or_else(|| format!("{date} is before 1970-01-02, the earliest supported date"))
 }
 
 /// Returns the date in the format's canonical spelling, or `None` if it includes a time of day, which may

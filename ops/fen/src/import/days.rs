@@ -109,7 +109,7 @@ mod tests {
             without_overlap(day.collect()).len()
         };
         assert_eq!(timed(&[(0, "x 14:05:33"), (0, "x 14:05:47"), (1, "x 14:05"), (1, "x 14:05")]), 2);
-        assert_eq!(timed(&[(0, "x 14:05:33"), (1, "x 14:05:47")]), 2, "two payments of one minute");
+        assert_eq!(timed(&[(0, "x 14:05:33"), (1, "x 14:05:47")]), 2, "two payments in the same minute");
         let single_export = vec![entry(1, 3, "coffee"), entry(2, 3, "coffee")];
         assert_eq!(without_overlap(single_export).len(), 2);
     }

@@ -85,7 +85,7 @@ impl ImportSummary {
         let parts = totals.map(|(number, singular, plural_form)| format!("{} {}", count(number), plural(number, singular, plural_form)));
         let counts = parts.join(", ");
         let (present, rejected) = (count(self.present), count(self.rejected));
-        let headline = format!("{counts} imported, {present} there before, {rejected} refused");
+        let headline = format!("{counts} imported, {present} already present, {rejected} rejected");
         std::iter::once(headline).chain(self.rejections.iter().cloned()).collect::<Vec<_>>().join("\n") + "\n"
     }
 }
@@ -109,7 +109,7 @@ impl Clock for ReplayClock {
 /// Imports exports into a directory or, without one, into a temporary ledger as a dry run.
 pub(super) fn run(files: &[(ExportKind, PathBuf)], data: Option<&Path>, json: bool) -> Result<Exit, Failure> {
     let scratch = tempfile::tempdir()
-        .map_err(|error| Failure::unreachable(format!("no place for a rehearsal: {error}")))?;
+        .map_err(|error| Failure::unreachable(format!("cannot create a temporary directory for the dry run: {error}")))?;
     let directory = data.unwrap_or(scratch.path());
     let open_failure = |error: &dyn std::fmt::Display| {
         Failure::unreachable(format!("{}: {error}", directory.display()))
@@ -125,8 +125,8 @@ pub(super) fn run(files: &[(ExportKind, PathBuf)], data: Option<&Path>, json: bo
 /// Imports exports into a cluster.
 pub(super) fn run_into(files: &[(ExportKind, PathBuf)], books: &ImportTarget, json: bool) -> Result<Exit, Failure> {
     if files.iter().any(|(kind, _)| *kind == ExportKind::Loans) {
-        return Err(Failure::usage("loans can be imported into a directory only").help(
-            "import into --data DIR, then move the books into the cluster, or leave the file of loans out",
+        return Err(Failure::usage("loans can only be imported into a directory").help(
+            "import into --data DIR and then move the ledger into the cluster, or omit the loans file",
         ));
     }
     print_summary(&Replay::new(books, None).run(files)?, json)

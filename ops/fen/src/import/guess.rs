@@ -27,14 +27,14 @@ pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, 
     let is_interactive = !json && std::io::stdin().is_terminal() && std::io::stdout().is_terminal();
     let mut draft = MappingDraft::infer(file, display_path)?;
     if is_interactive && draft.ledger_is_unknown() {
-        draft.set_currency(&prompt("In which currency are the amounts (three letters, such as EUR)? ")?)?;
+        draft.set_currency(&prompt("Currency of the amounts (three-letter code, such as EUR)? ")?)?;
     }
     let text = draft.mapping();
     let unknown = draft.ledger_is_unknown();
     // The interpretation of the rows does not depend on the currency.
     let readable = if unknown { text.replacen("\nnumber = 0 ", "\nnumber = 1 ", 1) } else { text.clone() };
     let (rows, preview_warnings) = preview(file, &readable);
-    let currency = unknown.then(|| "the file names no currency: state its number under [ledger]".to_owned());
+    let currency = unknown.then(|| "the file does not specify a currency: set its number under [ledger]".to_owned());
     let warnings: Vec<String> = draft.warnings().iter().cloned().chain(currency).chain(preview_warnings).collect();
     if json {
         let object = serde_json::json!({ "map": text, "rows": rows, "doubts": warnings });
@@ -97,20 +97,20 @@ fn format_preview(file: &Path, rows: &[[String; 5]], warnings: &[String]) -> Str
             Column::Number("balance"),
             Column::Text("key"),
         ];
-        out.push_str("\nThe first rows by this mapping (plus credits the account):\n");
+        out.push_str("\nThe first rows with this mapping (positive amounts credit the account):\n");
         out.push_str(&print::table(&columns, rows.iter().map(|row| row.to_vec()).collect::<Vec<_>>()));
     }
     for warning in warnings {
         writeln!(out, "check: {warning}").expect("writing to a string cannot fail");
     }
-    let next = "keep it as a file, and rehearse the import without --data";
+    let next = "save the mapping to a file and do a dry run without --data";
     writeln!(out, "next: {next}: fen import {} --map MAP.toml", print::shell_quote(&file.display().to_string()))
         .expect("writing to a string cannot fail");
     out
 }
 
 fn prompt(question: &str) -> Result<String, Failure> {
-    let io_failure = |error| Failure::unreachable(format!("the answer cannot be read: {error}"));
+    let io_failure = |error| Failure::unreachable(format!("cannot read the input: {error}"));
     eprint!("{question}");
     std::io::stderr().flush().map_err(io_failure)?;
     let mut input = String::new();
@@ -121,13 +121,13 @@ fn prompt(question: &str) -> Result<String, Failure> {
 /// Saves the mapping next to the file if the user confirms. Never overwrites an existing file.
 fn offer_to_save(file: &Path, text: &str) -> Result<(), Failure> {
     let path = file.with_extension("toml");
-    let input = prompt(&format!("Keep this mapping as {}? [y/N] ", path.display()))?;
+    let input = prompt(&format!("Save this mapping as {}? [y/N] ", path.display()))?;
     if !input.eq_ignore_ascii_case("y") && !input.eq_ignore_ascii_case("yes") {
         return Ok(());
     }
     let result = std::fs::File::create_new(&path).and_then(|mut file| file.write_all(text.as_bytes()));
     result
-        .map_err(|error| Failure::unreachable(format!("{}: cannot be written: {error}", path.display())))?;
-    eprintln!("{} is written; change in it what is not right", path.display());
+        .map_err(|error| Failure::unreachable(format!("{}: cannot write: {error}", path.display())))?;
+    eprintln!("wrote {}; review it and correct any mistakes", path.display());
     Ok(())
 }

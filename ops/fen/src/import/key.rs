@@ -363,7 +363,7 @@ mod tests {
             assert_eq!(keys(resaved)[0].text, clean[0].text, "{resaved}");
         }
         let timed = keys("Datum;Text;Betrag;Nr\n01.03.2025 10:15;Bäcker;-1,50;1\n");
-        assert!(timed[0].text.starts_with("01.03.2025 10:15"), "the time tells rows apart");
+        assert!(timed[0].text.starts_with("01.03.2025 10:15"), "the time distinguishes rows");
     }
 
     #[test]
@@ -374,7 +374,7 @@ mod tests {
         let paddings = saved.paddings(false);
         let pads_to = |padding: &Padding, text: &str| saved.padded(padding) == [text];
         assert!(paddings.iter().any(|padding| pads_to(padding, &clean.text)));
-        assert!(saved.padded(&Padding(vec![(1, 2)])).is_empty(), "it has as many digits");
+        assert!(saved.padded(&Padding(vec![(1, 2)])).is_empty(), "the number already has that many digits");
         let both = saved.paddings(true);
         assert!(both.iter().any(|padding| pads_to(padding, "DE\u{1f}0017\u{1f}05")));
         assert!(Key::from("rent\u{1f}5.00").paddings(true).is_empty());

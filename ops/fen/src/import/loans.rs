@@ -72,18 +72,19 @@ impl RejectedLoan {
     fn describe(&self) -> String {
         let reason = match &self.status[..] {
             "rate_outside_product" => {
-                "the product does not allow its rate; `fen product show` lists which it does".to_owned()
+                "the product does not allow its rate; `fen product show` lists the allowed rates".to_owned()
             }
             "periods_outside_product" => {
-                "the product does not allow so many instalments; `fen product show` lists how many it does"
+                "the product does not allow this number of instalments; `fen product show` lists the \
+                 allowed range"
                     .to_owned()
             }
             "effective_on_must_not_follow_business_date" => {
-                "it was paid out after the day of the file, or after the books' business date".to_owned()
+                "it was disbursed after the file's as-of date, or after the ledger's business date".to_owned()
             }
-            "amount_below_product_minimum" => "the product allows no loan so small".to_owned(),
-            "amount_above_product_maximum" => "the product allows no loan so large".to_owned(),
-            "product_not_found" => "its product is not in the books: `fen product` puts it there".to_owned(),
+            "amount_below_product_minimum" => "the amount is below the product's minimum".to_owned(),
+            "amount_above_product_maximum" => "the amount is above the product's maximum".to_owned(),
+            "product_not_found" => "its product does not exist in the ledger: add it with `fen product`".to_owned(),
             other => other.replace('_', " "),
         };
         format!("{}{reason}", self.loan)
@@ -124,7 +125,7 @@ pub(super) fn run(
         format!("{object}\n")
     } else {
         let headline = format!(
-            "{} {} taken over, {} there before, {} refused",
+            "{} {} imported, {} already present, {} rejected",
             count(*loans),
             plural(*loans, "loan", "loans"),
             count(*present),
@@ -184,7 +185,7 @@ fn loan(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnIndexes) -> Re
             Some((digits, IntegerFormat::WithDecimals)) => digits,
             Some((_, IntegerFormat::Grouped(_))) | None => Cow::Borrowed(cell),
         };
-        let invalid = |_| format!("'{cell}' is not a whole number that fits: write it in digits alone");
+        let invalid = |_| format!("'{cell}' is not a valid integer, or is too large: use digits only");
         digits.parse::<u64>().map(u128::from).map_err(invalid)
     };
     let mut terms = Vec::new();
@@ -192,7 +193,7 @@ fn loan(row: TableRow<'_>, mapping: &LoanMapping, columns: &ColumnIndexes) -> Re
         let cell = row.cell(column);
         let rate = cell.trim_end_matches('%').trim().replace(',', ".");
         if rate.parse::<f64>().is_err() {
-            return Err(format!("'{cell}' is no rate in per cent, such as 7.2: is the row whole?"));
+            return Err(format!("'{cell}' is not a percentage rate such as 7.2: check that the row is complete"));
         }
         terms.push(("annual_rate", rate));
     }
@@ -237,7 +238,7 @@ impl LoanMigration<'_> {
         let as_of = &self.mapping.as_of;
         match self.books.business_date()? {
             Some(today) if today <= *as_of => {
-                Err(Failure::rejected(format!("the books are on {today}, and the loans are as of {as_of}"))
+                Err(Failure::rejected(format!("the ledger's business date is {today}, but the loans are as of {as_of}"))
                     .help(format!("close the days up to {as_of} first: fen day-end run --through {as_of}")))
             }
             Some(_) => Ok(()),
@@ -290,7 +291,7 @@ impl LoanMigration<'_> {
         });
         let events: Vec<Value> = events.collect();
         let statuses = statuses(&self.books.execute(&json!({"op": "create_transfers", "events": events}))?);
-        self.record_failures(loans.iter().copied().zip(statuses), "its principal could not be taken over");
+        self.record_failures(loans.iter().copied().zip(statuses), "its principal could not be migrated");
         Ok(())
     }
 
@@ -314,7 +315,7 @@ impl LoanMigration<'_> {
         }
         for (events, payers) in events.chunks(LOANS_MAX).zip(payers.chunks(LOANS_MAX)) {
             let statuses = statuses(&self.books.execute(&json!({"op": "repay", "events": events}))?);
-            self.record_failures(payers.iter().copied().zip(statuses), "a repayment could not be taken over");
+            self.record_failures(payers.iter().copied().zip(statuses), "a repayment could not be migrated");
         }
         Ok(())
     }
@@ -386,7 +387,7 @@ mod tests {
         assert_eq!(
             payments(&partly_imported, 150, "2026-02-10"),
             [on("2026-02-01", 45)],
-            "the rest of an import that was stopped"
+            "an interrupted import resumes with the remainder"
         );
         assert_eq!(payments(&partly_imported, 105, "2026-02-10"), [], "nothing is paid twice");
     }

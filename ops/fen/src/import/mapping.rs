@@ -331,7 +331,7 @@ impl AmountRule {
             (Some(_), None, None) => {}
             (None, Some(_), Some(_)) if self.sign.is_none() => {}
             _ => {
-                return Err("amount: give either column (and sign), or credit_column and debit_column".into());
+                return Err("amount: specify either column (and sign), or credit_column and debit_column".into());
             }
         }
         if self.decimals > 18 {
@@ -344,7 +344,7 @@ impl AmountRule {
             .thousands
             .is_some_and(|thousands| thousands.is_alphanumeric() || Some(thousands) == self.decimal)
         {
-            return Err("amount: decimal and thousands must be different characters and no digits".into());
+            return Err("amount: decimal and thousands must be different characters and must not be digits".into());
         }
         Ok(())
     }
@@ -364,14 +364,15 @@ impl Mapping {
     /// Validates the constraints that the types cannot express.
     fn check(&self) -> Result<(), String> {
         if self.key.is_empty() {
-            return Err("key: names no column; name the columns that tell a row from every other".into());
+            return Err("key: is empty; list the columns that uniquely identify a row".into());
         }
         if !self.file.delimiter.unwrap_or(',').is_ascii() || !self.file.quote.is_ascii() {
             return Err("file: delimiter and quote must be ASCII characters".into());
         }
         if let (Some(label), None) = (&self.file.encoding, self.file.encoding()) {
             return Err(format!(
-                "file.encoding: unknown encoding '{label}': use utf-8, windows-1252, gb18030 or another name of the WHATWG's list"
+                "file.encoding: unknown encoding '{label}': use utf-8, windows-1252, gb18030 or \
+                 another WHATWG encoding label"
             ));
         }
         let ledger = &self.ledger;
@@ -380,15 +381,15 @@ impl Mapping {
             (Some(_), None) if ledger.values.is_empty() => {}
             (None, Some(_))
                 if !ledger.values.is_empty() && ledger.values.values().all(|number| *number > 0) => {}
-            _ => return Err("ledger: give either number, or column and values (none of them 0)".into()),
+            _ => return Err("ledger: specify either number, or column and values (none of them 0)".into()),
         }
         if self.account.column.is_some()
             == self.account.name.as_ref().is_some_and(|name| !name.trim().is_empty())
         {
-            return Err("account: give either column or name".into());
+            return Err("account: specify either column or name".into());
         }
         if self.skip.iter().any(|rule| rule.when.is_empty()) {
-            return Err("skip.when: names no column, and would pass over every row".into());
+            return Err("skip.when: lists no column, so it would skip every row".into());
         }
         let fee_code = self.fee.as_ref().and_then(|fee| fee.code);
         if self.account.code == 0 || fee_code == Some(0) || self.code.iter().any(|rule| rule.number == 0) {
@@ -401,7 +402,7 @@ impl Mapping {
             }
             (ImportedKind::Transfers, None) => Err("amount: is missing".into()),
             (ImportedKind::Accounts, None) if self.balance.is_none() => self.check_contra(),
-            (ImportedKind::Accounts, _) => Err("amount, balance: rows that are accounts have none".into()),
+            (ImportedKind::Accounts, _) => Err("amount, balance: not allowed when the rows are accounts".into()),
         }
     }
 

@@ -64,7 +64,8 @@ impl Evidence {
                 let Direction { inverted, line, .. } = direction;
                 return Some((
                     format!(
-                        "by the printed balances, {inverted} {parsed_as} are {actual} (the first on line {line}): the mapping reads their sign the wrong way"
+                        "by the printed balances, {inverted} {parsed_as} are {actual} (the first on \
+                         line {line}): the mapping inverts their sign"
                     ),
                     "correct amount.sign, amount.credit_column and amount.debit_column, or amount.minus in the mapping",
                 ));
@@ -74,7 +75,8 @@ impl Evidence {
         (*broken > 1 && broken * 2 > *checked).then(|| {
             (
                 format!("{broken} of {checked} printed balances do not follow from the rows"),
-                "check the mapping's [amount] and [balance]; where only the order within a day is lost, say order = \"by running balance\"",
+                "check the mapping's [amount] and [balance]; if only the order within a day is lost, \
+                 set order = \"by running balance\"",
             )
         })
     }
@@ -112,13 +114,13 @@ mod tests {
         assert!(objection(&[(900, 900), (400, 500), (100, 600), (100, 700), (50, 750)]).is_some());
         let mut long: Vec<(i128, i128)> = (1..=40).map(|number| (1, number)).collect();
         long.push((5, 35));
-        assert_eq!(objection(&long), None, "one in forty is named, as any break");
+        assert_eq!(objection(&long), None, "one row in forty is only reported, like any other break");
         let misread = objection(&[(900, 900), (400, 500), (35, 465)]).unwrap();
         assert!(
             misread.starts_with("by the printed balances, 2 deposits are withdrawals (the first on line 2)")
         );
         assert_eq!(objection(&[(900, 900), (-400, 500), (-35, 400), (-5, 395)]), None);
-        assert_eq!(objection(&[(100, 700), (-5, 695)]), None, "the file begins after its account");
+        assert_eq!(objection(&[(100, 700), (-5, 695)]), None, "the file starts after the account was opened");
         let shuffled = objection(&[(1, 10), (2, 30), (3, 60), (4, 100)]).unwrap();
         assert_eq!(shuffled, "3 of 3 printed balances do not follow from the rows");
     }

@@ -476,9 +476,10 @@ impl<'a> BatchPoster<'a> {
 
     fn account_rejected(&self, account: &Account, status: CreateAccountStatus) -> Failure {
         let name = self.account_names.get(&account.id.get()).map_or("", String::as_str);
-        let failure = Failure::rejected(format!("account '{name}' (id {}) was refused: {status}", account.id));
+        let failure = Failure::rejected(format!("account '{name}' (id {}) was rejected: {status}", account.id));
         failure
-            .help("the account is there already and differs; make the mapping's account rule agree with it")
+            .help("the account already exists with different fields; change the mapping's account rule to \
+                 match it")
     }
 }
 
@@ -574,8 +575,8 @@ fn account_flags(names: &[String]) -> Result<AccountFlags, Failure> {
         let allowed = AccountFlags::NAMES.iter().filter(|(_, flag)| !is_set_by_the_import(*flag));
         let Some((_, flag)) = allowed.clone().find(|(flag_name, _)| flag_name == name) else {
             let flag_name: Vec<&str> = allowed.map(|(flag_name, _)| *flag_name).collect();
-            return Err(Failure::usage(format!("account.flags: '{name}' is not a flag here"))
-                .help(format!("flags are {}", flag_name.join(", "))));
+            return Err(Failure::usage(format!("account.flags: '{name}' is not an allowed flag"))
+                .help(format!("allowed flags are {}", flag_name.join(", "))));
         };
         flags = flags.with(*flag);
     }

@@ -59,8 +59,8 @@ impl Report {
             None => None,
             Some(path) => {
                 let file = File::create(&path).map_err(|error| {
-                    Failure::unreachable(format!("{}: the report cannot be written: {error}", path.display()))
-                        .help("name another file with --report")
+                    Failure::unreachable(format!("{}: cannot write the report: {error}", path.display()))
+                        .help("specify another file with --report")
                 })?;
                 Some((path, csv::Writer::from_writer(BufWriter::new(file))))
             }
@@ -114,7 +114,7 @@ impl Report {
 }
 
 fn write_error(path: &Path, error: &csv::Error) -> Failure {
-    Failure::unreachable(format!("{}: the report cannot be written: {error}", path.display()))
+    Failure::unreachable(format!("{}: cannot write the report: {error}", path.display()))
 }
 
 /// Formats a day number, such as `2024-02-29`.
@@ -266,7 +266,7 @@ impl Summary<'_> {
             seconds: self.seconds,
         };
         serde_json::to_string(&json)
-            .map_err(|error| Failure::rejected(format!("the summary is not JSON: {error}")))
+            .map_err(|error| Failure::rejected(format!("cannot serialize the summary as JSON: {error}")))
     }
 
     /// Formats the summary as human-readable text.
@@ -281,7 +281,7 @@ impl Summary<'_> {
         let posted = self.posted;
         match self.location {
             Some(location) => writeln!(out, "{} -> {location}", self.file)?,
-            None => writeln!(out, "{} rehearsed in memory; --data DIR keeps the books", self.file)?,
+            None => writeln!(out, "{}: dry run in memory; use --data DIR to store the ledger", self.file)?,
         }
         let created_label = match self.records {
             ImportedKind::Transfers => "posted now",
@@ -292,23 +292,24 @@ impl Summary<'_> {
         let mut rows = vec![
             line("rows", balance_counts.rows, &format!("of {} accounts", print::count(self.accounts))),
             line(created_label, posted.created, ""),
-            line("there before", posted.present, "nothing was doubled"),
+            line("already present", posted.present, "nothing was duplicated"),
         ];
         if posted.late > 0 {
-            let note = "booked after their own day, as the books had younger entries; files imported together keep their days";
+            let note = "booked after their own date, because the ledger had later entries; files imported \
+                 together keep their dates";
             rows.push(line("late", posted.late, note));
         }
         if self.skipped > 0 {
             rows.push(line("skipped", self.skipped, "by the mapping's `[[skip]]` rules"));
         }
         if self.overlapping > 0 {
-            rows.push(line("overlapping", self.overlapping, "stand in several exports, and were taken once"));
+            rows.push(line("overlapping", self.overlapping, "appear in several exports and were imported once"));
         }
         if posted.duplicates > 0 {
             rows.push(line("same key", posted.duplicates, "not posted: another row has this key"));
         }
         if posted.rejected > 0 {
-            rows.push(line("refused", posted.rejected, "not posted: the ledger said no"));
+            rows.push(line("refused", posted.rejected, "not posted: rejected by the ledger"));
         }
         if balance_counts.unprinted < balance_counts.rows {
             rows.push(line(
@@ -326,7 +327,7 @@ impl Summary<'_> {
         let columns = [Column::Text(""), Column::Number(""), Column::Text("")];
         out.push_str(&print::table(&columns, rows));
         for SkippedLine { line, text } in self.skipped_lines {
-            writeln!(out, "line {line} is not a row and was passed over: {text}")?;
+            writeln!(out, "line {line} is not a data row and was skipped: {text}")?;
         }
         self.write_breaks(out)?;
         self.write_not_posted(out)?;
@@ -337,7 +338,7 @@ impl Summary<'_> {
         if self.breaks.is_empty() {
             return Ok(());
         }
-        writeln!(out, "\nRows that break the running balance (named, neither hidden nor repaired):")?;
+        writeln!(out, "\nRows that break the running balance (reported, not hidden or repaired):")?;
         let columns = [
             Column::Number("row"),
             Column::Text("key"),
@@ -383,7 +384,8 @@ impl Summary<'_> {
         if self.posted.rejected > 0 {
             writeln!(
                 out,
-                "Once the cause is gone, the same command posts the refused rows; nothing is doubled."
+                "Once the cause is fixed, the same command posts the rejected rows; nothing is \
+                 duplicated."
             )?;
         }
         Ok(())
@@ -407,7 +409,7 @@ impl Summary<'_> {
         }
         writeln!(
             out,
-            "read back: the balance of {} of {} accounts is the sum of its rows",
+            "read back: the balance of {} of {} accounts equals the sum of its rows",
             print::count(self.accounts_agree),
             print::count(self.accounts)
         )?;

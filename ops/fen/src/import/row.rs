@@ -116,7 +116,8 @@ impl MinusInference {
         match (self.specified, self.minus, self.unsigned_line) {
             (Some(specified), _, _) => Ok(specified),
             (None, Some(minus), Some(unsigned_line)) => Err(format!(
-                "the debit on line {minus} has a minus and the one on line {unsigned_line} has none: whether a minus takes a debit back is not stated"
+                "the debit on line {minus} has a minus and the one on line {unsigned_line} has none: \
+                 the mapping does not specify whether a minus reverses a debit"
             )),
             (None, _, _) => Ok(MinusMeaning::Repeats),
         }

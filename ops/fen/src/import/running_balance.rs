@@ -100,7 +100,7 @@ fn optimal_order(balance_before: i128, rows: &[PrintedRow], rounding: i128) -> V
     while set != 0 {
         let fits =
             |next: &usize| set >> next & 1 == 1 && cost_via(&best, set, last, *next) == best[set * width + last];
-        let next = (0..count).find(fits).expect("the least cost is the cost of one of the rows");
+        let next = (0..count).find(fits).expect("the minimum cost is attained by one of the rows");
         order.push(next);
         set &= !(1 << next);
         last = next;

@@ -96,7 +96,7 @@ impl<'m> Source<'m> {
             .map_err(|error| Failure::rejected(format!("{}: {}", path.display(), error_message(&error))))?;
         if mapping.file.header && table.header().is_empty() {
             return Err(Failure::rejected(format!("{}: the file is empty", path.display()))
-                .help("save it, or fetch it from the bank, again"));
+                .help("save the file again, or download it from the bank again"));
         }
         let column_indices = ColumnIndexes::find(mapping, &table).map_err(|message| {
             Failure::usage(format!("{}: {message}", path.display()))
@@ -164,10 +164,12 @@ impl<'m> Source<'m> {
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
         let specified = self.parser.currency.map_or("", |(_, currency)| currency.code());
         let foreign_currency_row = self.foreign_currency_row.as_ref().map(|row| {
-            format!("{row} is another currency than {specified}, in which the mapping takes all amounts: say ledger.column and .values, or leave such rows out by [[skip]]")
+            format!("{row} is not in {specified}, the currency that the mapping assumes for all amounts: set \
+                 ledger.column and .values, or exclude such rows with [[skip]]")
         });
         let pending = self.pending.as_ref().map(|row| {
-            format!("{row}: the bank has not booked this row yet, and may tell it again with another day or text: leave such rows out by [[skip]]")
+            format!("{row}: the bank has not booked this row yet, and may export it again with a different \
+                 date or text: exclude such rows with [[skip]]")
         });
         foreign_currency_row.into_iter().chain(pending)
     }
@@ -207,17 +209,17 @@ impl RowParser<'_> {
         let day = read_date(row.cell(self.column_indices.date), &self.mapping.date.format)
             .map_err(|message| self.column_error(self.column_indices.date, &message))?;
         if day > self.last_day {
-            let message = format!("{} has not come yet: is its year right?", date_text(day));
+            let message = format!("{} is in the future: check the year", date_text(day));
             return Err(self.column_error(self.column_indices.date, &message));
         }
         let ledger = self.ledger(row)?;
         let name = self.account_name(row);
         if name.is_empty() {
-            return Err(self.account_error("names no account"));
+            return Err(self.account_error("no account is specified"));
         }
         let contra = match self.mapping.records {
             ImportedKind::Transfers => {
-                self.column_indices.contra.first_match(row).ok_or("no contra rule fits this row")?
+                self.column_indices.contra.first_match(row).ok_or("no contra rule matches this row")?
             }
             ImportedKind::Accounts => 0,
         };
@@ -320,12 +322,13 @@ impl RowParser<'_> {
                 match numeric.map_or(Cow::Borrowed(name), |(digits, _)| digits).parse::<u64>() {
                     Ok(number) if number > 0 => Ok((u128::from(number), Vec::new())),
                     Ok(_) | Err(_) => invalid(
-                        "is not a number from 1 to 2^64 - 1; say account.id = \"derived\" for such names",
+                        "is not a number from 1 to 2^64 - 1; set account.id = \"derived\" for such names",
                     ),
                 }
             }
             (None, Some((digits, IntegerFormat::WithDecimals | IntegerFormat::Grouped(',')))) => invalid(&format!(
-                "is {digits} as a spreadsheet or a program has written it; format the column as text there, or say account.id = \"derived\" if it is the account's name"
+                "is {digits} reformatted by a spreadsheet or another program; format the column as \
+                 text there, or set account.id = \"derived\" if this is the account's name"
             )),
             (None | Some(AccountNaming::Derived), _) => {
                 let derived = |name: &str| derived_account(self.namespace, name);
@@ -349,7 +352,7 @@ impl RowParser<'_> {
                 Ok(self.mapping.code[rule].number)
             }
             (None, ImportedKind::Accounts) => Ok(self.mapping.account.code),
-            (None, ImportedKind::Transfers) => Err("no code rule fits this row".into()),
+            (None, ImportedKind::Transfers) => Err("no code rule matches this row".into()),
         }
     }
 
@@ -381,7 +384,7 @@ impl RowParser<'_> {
                     (false, true) => Ok((amount, Side::Debit)),
                     (false, false) => {
                         Err(self
-                            .column_error(*sign, &format!("'{cell}' is neither in amount.sign.credit nor in .debit")))
+                            .column_error(*sign, &format!("'{cell}' is in neither amount.sign.credit nor amount.sign.debit")))
                     }
                 }
             }
@@ -395,7 +398,7 @@ impl RowParser<'_> {
                     [Some(amount), None | Some(0)] => Ok((amount, Side::Credit)),
                     [None | Some(0), Some(amount)] => Ok((amount, Side::Debit)),
                     [Some(_), Some(_)] | [None, None] => {
-                        Err(self.column_error(*credit, "exactly one of it and the debit column must have an amount"))
+                        Err(self.column_error(*credit, "exactly one of this column and the debit column must have an amount"))
                     }
                 }
             }
@@ -409,7 +412,7 @@ impl RowParser<'_> {
         if text.is_empty() {
             return Ok(T::default());
         }
-        text.parse().map_err(|_| self.column_error(index, &format!("'{text}' is not a whole number that fits")))
+        text.parse().map_err(|_| self.column_error(index, &format!("'{text}' is not an integer within the field's range")))
     }
 }
 
@@ -422,7 +425,8 @@ fn is_null_marker(cell: &str) -> bool {
 }
 
 /// The error message for a number that a spreadsheet has truncated.
-const TRUNCATED_MESSAGE: &str = "was shortened by a spreadsheet; format the column as text there, and take the numbers from the bank's file again";
+const TRUNCATED_MESSAGE: &str = "was shortened by a spreadsheet; format the column as text there, and copy the numbers from the \
+     bank's file again";
 
 /// Returns an IBAN without spaces and in its printed groups of four. Earlier releases derived a different id
 /// from each.
@@ -490,7 +494,7 @@ fn error_message(error: &TableError) -> String {
     match error {
         TableError::Encoding(encoding) => {
             format!(
-                "{}; say file.encoding = \"{}\" if it is",
+                "{}; if so, set file.encoding = \"{}\"",
                 error.message(),
                 encoding.likely.name().to_lowercase()
             )

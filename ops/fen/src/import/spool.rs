@@ -57,8 +57,8 @@ impl Spool {
     }
 
     fn failure(&self, error: &io::Error) -> Failure {
-        Failure::unreachable(format!("{}: rows cannot be sorted there: {error}", self.parent_dir.display()))
-            .help("make room there; nothing was posted")
+        Failure::unreachable(format!("{}: cannot write temporary files to sort the rows: {error}", self.parent_dir.display()))
+            .help("free disk space there; nothing was posted")
     }
 
     fn write_run(&mut self) -> io::Result<()> {
@@ -285,6 +285,6 @@ mod tests {
                 assert_eq!(read, expected);
             }
         }
-        assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0, "nothing is left behind");
+        assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0, "temporary files are removed");
     }
 }

@@ -219,11 +219,11 @@ mod tests {
 
     #[test]
     fn rows_with_only_a_summary_label_are_posted() {
-        assert_eq!(skipped_lines(&[("opening balance", 100), ("pay", 50)]), [0; 0], "books begin with it");
+        assert_eq!(skipped_lines(&[("opening balance", 100), ("pay", 50)]), [0; 0], "an opening balance alone is posted");
         assert_eq!(
             skipped_lines(&[("closing balance", 100), ("closing balance", 50)]),
             [0; 0],
-            "a list of balances"
+            "a list of balances is posted"
         );
         assert_eq!(skipped_lines(&[("Total", -60), ("pay", 150), ("gas", -50)]), [0; 0], "a shop");
         assert_eq!(summary_kind("Total Station 5"), None);

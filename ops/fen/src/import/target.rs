@@ -54,7 +54,7 @@ impl ImportTarget {
     pub(crate) fn execute(&self, command: &Value) -> Result<Value, Failure> {
         let reply = self.execute_line(&command.to_string())?;
         serde_json::from_str(&reply)
-            .map_err(|error| Failure::unreachable(format!("the answer cannot be read: {error}")))
+            .map_err(|error| Failure::unreachable(format!("cannot parse the response: {error}")))
     }
 
     /// Changes account limits and returns the statuses.
@@ -63,7 +63,7 @@ impl ImportTarget {
             return Ok(Vec::new());
         }
         let Reply::Limits(outcomes) = self.0.execute(Body::Limits(changes.to_vec()))? else {
-            return Err(Failure::unreachable("the books answered something else than limits"));
+            return Err(Failure::unreachable("the ledger returned an unexpected reply to a limits command"));
         };
         Ok(outcomes.iter().map(|outcome| outcome.status.name().to_owned()).collect())
     }
@@ -71,7 +71,7 @@ impl ImportTarget {
     /// Executes a deposit or account agreement command and returns the statuses.
     pub(crate) fn execute_agreements(&self, command: &AgreementCommand) -> Result<Vec<&'static str>, Failure> {
         let Reply::Agreements(outcomes) = self.0.execute(Body::Agreements(command.encode()))? else {
-            return Err(Failure::unreachable("the books answered something else than agreements"));
+            return Err(Failure::unreachable("the ledger returned an unexpected reply to an agreements command"));
         };
         Ok(outcomes.iter().map(|outcome| outcome.status.name()).collect())
     }

@@ -187,7 +187,7 @@ fn check_first_business_date(on: Day) -> Result<(), Failure> {
     let Some(reason) = fen_workflows::first_day::implausibility(on, today) else { return Ok(()) };
     let before = on.plus_days(-1).unwrap_or(on);
     Err(Failure::rejected(reason).help(translate!(
-        "look at the year; if it is meant, begin the books first: fen day-end run --through {}",
+        "check the year; if it is correct, set the business date first: fen day-end run --through {}",
         before
     )))
 }
@@ -198,7 +198,7 @@ pub(crate) fn disburse(arguments: &Disburse, json: bool) -> Result<Exit, Failure
     let connection = connection.as_ref();
     if connection.day_end_status()?.business_date.is_none() {
         let Some(on) = arguments.event.on else {
-            return Err(Failure::usage("the books have no business date yet").help("name the day: --on DATE"));
+            return Err(Failure::usage("the ledger has no business date yet").help("specify the date with --on DATE"));
         };
         check_first_business_date(on)?;
     }
@@ -217,14 +217,14 @@ pub(crate) fn disburse(arguments: &Disburse, json: bool) -> Result<Exit, Failure
     let price = super::format_price(&fetch_loan(connection, loan)?).unwrap_or_default();
     let name = print::id(loan);
     let message = translate!(
-        "Paid out {} to {}: loan {}, {}.\n  event {}\n{}\n{}",
+        "Disbursed {} to {}: loan {}, {}.\n  event {}\n{}\n{}",
         money(ledger, minor),
         print::id(arguments.account),
         name,
         price,
         print::id(event),
-        next_step("to look at it", &format!("loan {name}"), &arguments.event.books),
-        next_step("to take it back", &format!("reverse {}", print::id(event)), &arguments.event.books)
+        next_step("to view it", &format!("loan {name}"), &arguments.event.books),
+        next_step("to reverse it", &format!("reverse {}", print::id(event)), &arguments.event.books)
     );
     print_outcome(&outcome, &[("id", event), ("loan_id", loan)], &message, json)
 }
@@ -245,8 +245,8 @@ pub(crate) fn repay(arguments: &Repay, json: bool) -> Result<Exit, Failure> {
     let outcome = Repayment { id: event, loan, sum, from, on }.send(connection, before.payoff.0)?;
     if sum == RepaymentAmount::Due && outcome.status == "amount_must_not_be_zero" {
         let name = print::id(arguments.loan);
-        return Err(Failure::rejected(translate!("nothing of loan {} is due", name)).help(translate!(
-            "`fen loan {}{}` shows what comes next; `all` instead of `due` settles it",
+        return Err(Failure::rejected(translate!("nothing is due on loan {}", name)).help(translate!(
+            "`fen loan {}{}` shows the next instalments; use `all` instead of `due` to settle the loan",
             name,
             arguments.event.books.arguments()
         )));
@@ -258,7 +258,7 @@ pub(crate) fn repay(arguments: &Repay, json: bool) -> Result<Exit, Failure> {
         ("interest", after.paid.interest.0 - before.paid.interest.0),
         ("fees", after.paid.fees.0 - before.paid.fees.0),
         ("penalties", after.paid.penalties.0 - before.paid.penalties.0),
-        ("more than was owed", after.overpaid.0 - before.overpaid.0),
+        ("overpayment", after.overpaid.0 - before.overpaid.0),
     ];
     let breakdown = parts.iter().filter(|(_, part)| *part != 0);
     let breakdown: Vec<String> =
@@ -269,19 +269,19 @@ pub(crate) fn repay(arguments: &Repay, json: bool) -> Result<Exit, Failure> {
     let refund_hint = (after.overpaid.0 > 0).then(|| {
         let sum = money(ledger, after.overpaid.0.unsigned_abs());
         next_step(
-            &translate!("{} is owed to the customer; to pay it back", sum),
+            &translate!("{} is owed to the customer; to refund it", sum),
             &format!("loan refund {name}"),
             books,
         )
     });
     let message = translate!(
-        "Repaid {} of loan {}: {}.\n  left to settle it today: {}\n  event {}\n{}{}",
+        "Repaid {} of loan {}: {}.\n  payoff amount today: {}\n  event {}\n{}{}",
         money(ledger, total.unsigned_abs()),
         name,
         if breakdown.is_empty() { translate!("nothing new") } else { breakdown.join(translate(", ")) },
         print::money(ledger, after.payoff.0),
         print::id(event),
-        next_step("to take it back", &format!("reverse {}", print::id(event)), books),
+        next_step("to reverse it", &format!("reverse {}", print::id(event)), books),
         refund_hint.map(|refund_hint| format!("\n{refund_hint}")).unwrap_or_default()
     );
     print_outcome(&outcome, &[("id", event)], &message, json)
@@ -306,7 +306,7 @@ pub(crate) fn write_off(arguments: &WriteOff, json: bool) -> Result<Exit, Failur
         print::money(ledger, written_off.interest.0),
         print::currency(ledger),
         print::id(event),
-        next_step("to take it back", &format!("reverse {}", print::id(event)), &arguments.event.books)
+        next_step("to reverse it", &format!("reverse {}", print::id(event)), &arguments.event.books)
     );
     print_outcome(&outcome, &[("id", event)], &message, json)
 }
@@ -315,7 +315,7 @@ pub(crate) fn write_off(arguments: &WriteOff, json: bool) -> Result<Exit, Failur
 pub(crate) fn recover(arguments: &Recover, json: bool) -> Result<Exit, Failure> {
     let Recover { sum, from, event } = arguments;
     let fields = json!({"op": "recover", "account_id": from.map(|account| account.to_string())});
-    sum.send(event, fields, |sum, loan| translate!("Took {} of loan {}", sum, loan), json)
+    sum.send(event, fields, |sum, loan| translate!("Recovered {} on loan {}", sum, loan), json)
 }
 
 /// Runs `fen loan refund`.
@@ -334,7 +334,7 @@ pub(crate) fn refund(arguments: &Refund, json: bool) -> Result<Exit, Failure> {
             name
         )));
     }
-    let message = translate!("Paid {} of loan {} back to {}", money(ledger, minor), name, loan.account_id);
+    let message = translate!("Refunded {} of loan {} to {}", money(ledger, minor), name, loan.account_id);
     let fields = json!({"op": "refund", "amount": minor.to_string()});
     send_event(connection.as_ref(), (arguments.loan, &arguments.event), fields, &message, json)
 }
@@ -353,6 +353,6 @@ pub(super) fn send_event(
     fields["effective_on"] = json!(options.on.map(|day| day.to_string()));
     let outcome = send(connection, &fields)?;
     let name = print::id(event);
-    let reverse_hint = next_step("to take it back", &format!("reverse {name}"), &options.books);
+    let reverse_hint = next_step("to reverse it", &format!("reverse {name}"), &options.books);
     print_outcome(&outcome, &[("id", event)], &translate!("{}.\n  event {}\n{}", message, name, reverse_hint), json)
 }

@@ -67,7 +67,7 @@ impl<'s> Source<'s> {
         let columns = columns(table.header(), schema, &extra_columns).map_err(rejected)?;
         let expected = extra_columns.expected.map(|name| {
             let column = table.column(name).map_err(|error| rejected(error.to_string()))?;
-            column.ok_or_else(|| rejected(format!("there is no column '{name}'")))
+            column.ok_or_else(|| rejected(format!("column '{name}' does not exist")))
         });
         let expected = expected.transpose()?;
         let separators = separators(path, &form, schema, &columns).map_err(rejected)?;
@@ -99,7 +99,7 @@ fn columns(header: &[String], schema: &Schema, extra_columns: &ExtraColumns) -> 
         match feature_index(name) {
             Some(feature_index) if columns.iter().any(|(_, mapped)| *mapped == feature_index) => {
                 return Err(format!(
-                    "'{name}' stands in the header twice; --ignore leaves columns out by their names"
+                    "'{name}' appears twice in the header; --ignore skips columns by name"
                 ));
             }
             Some(feature_index) => columns.push((column_index, feature_index)),
@@ -113,12 +113,12 @@ fn columns(header: &[String], schema: &Schema, extra_columns: &ExtraColumns) -> 
     if !missing.is_empty() {
         let (count, names) = (missing.len(), listed(&missing));
         return Err(format!(
-            "{count} columns that the model asks for are missing; their cells may be empty: {names}"
+            "{count} columns required by the model are missing (their cells may be empty): {names}"
         ));
     }
     if !unknown.is_empty() {
         let (names, all) = (listed(&unknown), unknown.join(","));
-        return Err(format!("the model asks for no feature called {names}; --ignore '{all}' leaves it out"));
+        return Err(format!("the model has no feature named {names}; use --ignore '{all}' to skip it"));
     }
     Ok(columns)
 }
@@ -157,7 +157,7 @@ impl LineSource<'_> {
         let line_error = |message: String| (Err(LineErrors::new(self.line, "", message)), None);
         let text = match std::str::from_utf8(&self.buffer) {
             Ok(text) => text,
-            Err(error) => return line_error(format!("not UTF-8 after byte {}", error.valid_up_to())),
+            Err(error) => return line_error(format!("invalid UTF-8 after byte {}", error.valid_up_to())),
         };
         let fields = match parse(text) {
             Ok(Json::Object(fields)) => fields,

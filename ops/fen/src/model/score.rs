@@ -96,7 +96,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         |message: String| super::file_failure(&arguments.file, &FileError { line: None, field: String::new(), message });
     let schema = Schema::of([model.features()]).map_err(|error| schema_failure(error.to_string()))?;
     let scorer =
-        Scorer::new(model, &schema).ok_or_else(|| schema_failure("its features do not fit".to_owned()))?;
+        Scorer::new(model, &schema).ok_or_else(|| schema_failure("the model's features do not match the schema".to_owned()))?;
     let extra_columns = ExtraColumns { ignored: &arguments.ignore, expected: arguments.expected.as_deref() };
     let mut source = Source::open(&arguments.features, &schema, extra_columns)?;
     let (mut tally, mut scratch) = (Tally::default(), Scratch::default());
@@ -140,7 +140,7 @@ fn score_row<'a>(
         tally.mismatched += 1;
     }
     let reasons = scorer.strongest(scratch, None, usize::from(arguments.reasons));
-    let expected = row.expected.map_or_else(|| "no number".to_owned(), |expected| expected.to_string());
+    let expected = row.expected.map_or_else(|| "not a number".to_owned(), |expected| expected.to_string());
     Ok(ScoreJson {
         line: row.line,
         score: score.to_string(),
@@ -154,7 +154,7 @@ fn score_row<'a>(
 /// Serializes a value as one line of JSON.
 pub(crate) fn to_line(value: &impl Serialize) -> Result<String, Failure> {
     let line = serde_json::to_string(value);
-    line.map(|line| line + "\n").map_err(|error| Failure::rejected(format!("the answer is not JSON: {error}")))
+    line.map(|line| line + "\n").map_err(|error| Failure::rejected(format!("cannot serialize the result as JSON: {error}")))
 }
 
 fn score_text(score: &ScoreJson) -> String {
@@ -168,8 +168,8 @@ fn summary(tally: &Tally, expected: Option<&str>) -> String {
     let Tally { rows, rejected, mismatched } = tally;
     let compared = match expected {
         None => String::new(),
-        Some(column) if *mismatched == 0 => format!("; all scored ones are as '{column}' says, to 0.000001"),
-        Some(column) => format!("; {mismatched} are farther than 0.000001 from '{column}'"),
+        Some(column) if *mismatched == 0 => format!("; all scores match '{column}' to within 0.000001"),
+        Some(column) => format!("; {mismatched} differ from '{column}' by more than 0.000001"),
     };
-    format!("\n{rows} rows, {rejected} refused{compared}\n")
+    format!("\n{rows} rows, {rejected} rejected{compared}\n")
 }

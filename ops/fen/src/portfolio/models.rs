@@ -20,9 +20,9 @@ pub(super) fn fetch(books: &dyn Connection) -> Result<Vec<ModelReport>, Failure>
 pub(super) fn to_text(model: &ModelReport) -> String {
     let ledger = model.ledger;
     let short = model.model.get(..12).unwrap_or(&model.model);
-    let score = translate(if model.is_risk() { "the risk that a loan goes bad" } else { "points" });
+    let score = translate(if model.is_risk() { "the probability of default" } else { "points" });
     let drift = model.drift.as_ref().map_or_else(
-        || translate!("not known before 100 decisions in the last month and 100 before it"),
+        || translate!("needs 100 decisions in the last month and 100 before it"),
         |index| format!("{index} ({})", translate(interpret_drift(index))),
     );
     translate!(
@@ -40,8 +40,8 @@ pub(super) fn to_text(model: &ModelReport) -> String {
 fn interpret_drift(index: &str) -> &'static str {
     match index.parse::<f64>() {
         Ok(index) if index < 0.1 => "steady",
-        Ok(index) if index <= 0.25 => "to be watched",
-        Ok(_) | Err(_) => "other people ask than before",
+        Ok(index) if index <= 0.25 => "moderate shift",
+        Ok(_) | Err(_) => "significant shift in applicants",
     }
 }
 
@@ -55,7 +55,7 @@ fn months(months: &[MonthReport]) -> String {
         Column::Number("decisions"),
         Column::Number("approved"),
         Column::Number("approval rate"),
-        Column::Number("to a person"),
+        Column::Number("referred"),
         Column::Number("refused"),
     ];
     let rows = months.iter().map(|month| {
@@ -95,7 +95,7 @@ fn bands(ledger: u32, bands: &[BandReport], first_time: &LoansReport) -> String 
     let name = |band: &BandReport| match (&band.from, &band.below) {
         (Some(from), Some(below)) => translate!("{} to {}", from, below),
         (None, Some(below)) => translate!("below {}", below),
-        (Some(from), None) => translate!("{} and more", from),
+        (Some(from), None) => translate!("{} and above", from),
         (None, None) => translate!("all"),
     };
     let rows = bands.iter().map(|band| row(name(band), count(band.decided), &band.loans));

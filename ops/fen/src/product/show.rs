@@ -32,7 +32,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let id = arguments.product;
     let found = execute(connection.as_ref(), &json!({"op": "lookup_products", "ids": [id.to_string()]}))?.result;
     if found.is_null() {
-        return Err(Failure::rejected(translate!("there is no product {}", id))
+        return Err(Failure::rejected(translate!("product {} does not exist", id))
             .help("`fen portfolio` lists the products in force"));
     }
     if json {
@@ -41,7 +41,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let version = found["product_version"].clone();
     let product = parse_product(&found).ok_or_else(|| {
-        Failure::unreachable("the product has terms that this fen does not know")
+        Failure::unreachable("the product has terms that this version of fen does not support")
             .help("--json prints it as it came")
     })?;
     print_stdout(&translate!("# Product {}, version {}.\n{}", id, version, to_toml(&product)))?;
@@ -59,11 +59,11 @@ fn to_toml(product: &Product) -> String {
     for term in terms_from(TermSource::Product) {
         append(format_args!("{} = {}\n", term.name, value(term)));
     }
-    append(format_args!("\n# {}\n", translate("Not stated, so taken by default:")));
+    append(format_args!("\n# {}\n", translate("Not specified, so the default applies:")));
     for term in terms_from(TermSource::Default) {
         append(format_args!("{} = {}\n", term.name, value(term)));
     }
-    append(format_args!("\n# {}\n", translate("Left to each loan:")));
+    append(format_args!("\n# {}\n", translate("Set by each loan:")));
     for term in terms_from(TermSource::Loan) {
         append(format_args!("# {}\n", describe_per_loan_term(term)));
     }
@@ -74,11 +74,11 @@ fn to_toml(product: &Product) -> String {
 pub(super) fn describe_per_loan_term(term: &Term) -> String {
     match (&term.value, term.name) {
         (Some(_), "annual_rate") => {
-            translate!("annual_rate or daily_rate (a loan that states none bears no interest)")
+            translate!("annual_rate or daily_rate (a loan that specifies neither is interest-free)")
         }
-        (Some(_), name) => translate!("{} (else {})", name, value(term)),
-        (None, "periods") => translate!("periods or due_dates (one must be stated)"),
-        (None, name) => translate!("{} (must be stated)", name),
+        (Some(_), name) => translate!("{} (default {})", name, value(term)),
+        (None, "periods") => translate!("periods or due_dates (one must be specified)"),
+        (None, name) => translate!("{} (required)", name),
     }
 }
 

@@ -41,7 +41,7 @@ impl LoanEvent {
         let event_name = self.event.as_deref().unwrap_or_default();
         let found = postings.iter().find(|posting| event_of(posting) == Some(event_name));
         found.map(|posting| posting.id).ok_or_else(|| {
-            Failure::rejected(format!("no {event_name} of loan {loan} has posted anything"))
+            Failure::rejected(format!("loan {loan} has no {event_name} event with postings"))
                 .help(format!("fen statement --loan {loan} --who lists what its events posted"))
         })
     }
@@ -60,7 +60,7 @@ pub(super) fn excerpt(
     stored: StoredDigest,
 ) -> Result<String, Failure> {
     let record = |record: &Transfer| -> Result<[u8; RECORD_BYTES], Failure> {
-        record.as_bytes().try_into().map_err(|_| Failure::rejected("a record has 128 bytes"))
+        record.as_bytes().try_into().map_err(|_| Failure::rejected("a record must be 128 bytes"))
     };
     let records = records.iter().map(record).collect::<Result<_, _>>()?;
     Ok(Excerpt { first, records, path, note: stored.note }.to_text())
@@ -68,8 +68,9 @@ pub(super) fn excerpt(
 
 /// Returns the error for a transfer with no caller recorded near it.
 pub(super) fn no_caller_recorded(name: &str) -> Failure {
-    Failure::rejected(format!("history names nobody who asked for {name}")).help(
-        "prove it alone, without --who; names are recorded since the second release, of callers who have one",
+    Failure::rejected(format!("the history records no caller for {name}")).help(
+        "prove it without --who; callers are recorded since the second release, and only if they \
+         have a name",
     )
 }
 
@@ -134,9 +135,9 @@ impl ExcerptReport {
 
     /// Formats an operation and its fields, under their names in `fen exec`.
     fn describe_operation(&self, order: &Value, history: &str) -> String {
-        let requested_by = self.requested_by.as_deref().map(|name| format!("asked for by {}\n", format_requester(Some(name))));
+        let requested_by = self.requested_by.as_deref().map(|name| format!("requested by {}\n", format_requester(Some(name))));
         let mut describe = format!(
-            "{}\n{}\nThis is record {} in the history that was signed: the first {history}.\n\n",
+            "{}\n{}\nThis is record {} of the signed history: the first {history}.\n\n",
             order["op"].as_str().unwrap_or("an order").replace('_', " "),
             requested_by.unwrap_or_default(),
             self.index
@@ -180,7 +181,8 @@ impl ExcerptReport {
         let columns: Vec<Column> =
             columns.chain([Column::Number("amount"), Column::Text("currency")]).collect();
         format!(
-            "{subject}\nasked for by {}\n\nThis is record {} in the history that was signed: the first {history}.\n\n{}",
+            "{subject}\nrequested by {}\n\nThis is record {} of the signed history: the first \
+             {history}.\n\n{}",
             format_requester(self.requested_by.as_deref()),
             self.index,
             table(&columns, self.transfers.iter().map(row)),

@@ -73,7 +73,7 @@ impl Arguments {
         if digests.iter().any(is_expected) {
             return Ok(());
         }
-        Err(rejected(&self.file, &format!("it is not about the digest in {}", path.display())))
+        Err(rejected(&self.file, &format!("it is not based on the digest in {}", path.display())))
     }
 }
 
@@ -130,8 +130,8 @@ fn describe(checked: &Checked) -> String {
         Checked::Inclusion { record, index, digest } => {
             let transfer = transfer_of(record);
             format!(
-                "This transfer is record {index} in the history that was signed: the first {}.\n\n\
-                 transfer {}\n  debit  {}\n  credit {}\n  amount {} {}\n  code   {}\n  stamp  {}\n",
+                "This transfer is record {index} of the signed history: the first {}.\n\ntransfer \
+                 {}\n  debit  {}\n  credit {}\n  amount {} {}\n  code   {}\n  stamp  {}\n",
                 describe_history(digest),
                 transfer.id,
                 transfer.debit_account_id,

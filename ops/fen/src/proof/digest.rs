@@ -80,7 +80,7 @@ fn sign_local(arguments: &Arguments, data: &Path, key: &SigningKey, json: bool) 
 
 pub(super) fn signing_key(path: &Path) -> Result<SigningKey, Failure> {
     SigningKey::parse(&super::read(path)?).map_err(|error| {
-        Failure::rejected(format!("{}: {error}", path.display())).help("make one with `fen proof key`")
+        Failure::rejected(format!("{}: {error}", path.display())).help("create one with `fen proof key`")
     })
 }
 

@@ -93,7 +93,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 fn missing_subject() -> Failure {
-    Failure::usage("name a transfer, an order, a loan and its event, or two digests")
+    Failure::usage("specify a transfer, an order, a loan and its event, or two digests")
 }
 
 /// Number of a loan's most recent postings that are searched for an event.
@@ -142,7 +142,7 @@ fn prove_on_cluster(arguments: &Arguments, shards: &Shards) -> Result<String, Fa
     if let Some(path) = &arguments.digest {
         return shards.inclusion(read_digest(path)?, request);
     }
-    let missing = || Failure::usage("name a digest with --digest, or where they are kept with --digests");
+    let missing = || Failure::usage("specify a digest with --digest, or their directory with --digests");
     let digests = arguments.digests.as_deref().ok_or_else(missing)?;
     if let Some(path) = &arguments.key {
         shards.sign(digests, &signing_key(path)?, arguments.shard, false)?;
@@ -167,8 +167,8 @@ fn digest_for(ledger: &Ledger, data: &Path, arguments: &Arguments) -> Result<Sto
         return Ok(StoredDigest { digest, note });
     }
     stored::newest(&stored::digest_dir(data))?.ok_or_else(|| {
-        Failure::rejected("no digest of these books was signed yet, so there is nothing to prove against")
-            .help("sign one with `fen proof digest`, or give --key to sign one now")
+        Failure::rejected("no digest of this ledger has been signed yet, so there is nothing to prove against")
+            .help("sign one with `fen proof digest`, or pass --key to sign one now")
     })
 }
 
@@ -184,12 +184,12 @@ pub(super) fn history_mismatch(digest: &Digest, root: Option<TreeHash>, records:
     let (size, origin) = (digest.head.size, &digest.origin);
     let message = match root {
         Some(_) => format!(
-            "the first {size} records of these books have another root than the digest of {origin}: they are not the \
-             history that was signed"
+            "the first {size} records of this ledger have a different root from the digest of \
+             {origin}: they are not the signed history"
         ),
         None => format!(
-            "the digest of {origin} covers {size} records, these books have {records}: they are not the history that \
-             was signed, or part of it is lost"
+            "the digest of {origin} covers {size} records, but this ledger has {records}: it is not \
+             the signed history, or part of it is lost"
         ),
     };
     Failure::rejected(message).help("run `fen verify`, and keep the digest as evidence")
@@ -197,8 +197,8 @@ pub(super) fn history_mismatch(digest: &Digest, root: Option<TreeHash>, records:
 
 /// Returns the error for a record that is newer than the digest.
 pub(super) fn not_covered(name: &str, index: u64, size: u64) -> Failure {
-    Failure::rejected(format!("{name} is record {index}, the digest covers the {size} records before it"))
-        .help("sign a newer digest with `fen proof digest`, or give --key to sign one now")
+    Failure::rejected(format!("{name} is record {index}, but the digest covers only the first {size} records"))
+        .help("sign a newer digest with `fen proof digest`, or pass --key to sign one now")
 }
 
 /// Creates the proof for a non-monetary operation, with all of its records.
@@ -206,7 +206,7 @@ fn order(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Result
     let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
     let found = tree.find_order(request.id).map_err(|error| ledger_stopped(&error))?;
     let numbers =
-        found.ok_or_else(|| Failure::rejected(format!("there is no {} in these books", request.name())))?;
+        found.ok_or_else(|| Failure::rejected(format!("{} does not exist in this ledger", request.name())))?;
     check_root(&mut tree, &stored.digest)?;
     let (size, last) = (stored.digest.head.size, numbers.end - 1);
     if last >= size {
@@ -226,7 +226,7 @@ fn inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Re
     let mut tree = ledger.record_tree().map_err(|error| ledger_stopped(&error))?;
     let found = tree.find(id).map_err(|error| ledger_stopped(&error))?;
     let (number, record) =
-        found.ok_or_else(|| Failure::rejected(format!("there is no transfer {id} in these books")))?;
+        found.ok_or_else(|| Failure::rejected(format!("transfer {id} does not exist in this ledger")))?;
     check_root(&mut tree, &stored.digest)?;
     let size = stored.digest.head.size;
     let path = tree.inclusion(number, size).map_err(|error| ledger_stopped(&error))?;
@@ -236,7 +236,7 @@ fn inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest) -> Re
         let found_excerpt = found_excerpt.ok_or_else(|| caller::no_caller_recorded(&request.name()))?;
         return caller::excerpt(found_excerpt.first.get(), &found_excerpt.records, found_excerpt.path, stored);
     }
-    let record = record.as_bytes().try_into().map_err(|_| Failure::rejected("a record has 128 bytes"))?;
+    let record = record.as_bytes().try_into().map_err(|_| Failure::rejected("a record must be 128 bytes"))?;
     Ok(Inclusion { record, index: number.get(), path, note: stored.note }.to_text())
 }
 
@@ -260,6 +260,6 @@ fn consistency(ledger: &Ledger, from: &Path, to: &Path) -> Result<String, Failur
         check_root(&mut tree, &stored.digest)?;
     }
     let path: Option<Vec<TreeHash>> = tree.consistency(from_size, to_size).map_err(|error| ledger_stopped(&error))?;
-    let path = path.ok_or_else(|| Failure::rejected("the books have fewer records than the digests"))?;
+    let path = path.ok_or_else(|| Failure::rejected("the ledger has fewer records than the digests cover"))?;
     Ok(Consistency { path, older: older.note, newer: newer.note }.to_text())
 }

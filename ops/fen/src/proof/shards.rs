@@ -45,7 +45,7 @@ pub(super) struct Shards {
 }
 
 fn malformed_response() -> Failure {
-    Failure::unreachable("the cluster answered something else than a hash or a record")
+    Failure::unreachable("the cluster returned a malformed hash or record")
 }
 
 /// Returns the shard that a digest belongs to, from the suffix of its origin.
@@ -107,8 +107,9 @@ impl Shards {
         let shard = shard_of(&stored.digest)?;
         let reply = self.request_inclusion(shard, request, stored.digest.head.size)?;
         if reply.record.is_empty() {
-            return Err(Failure::rejected(format!("there is no {} in shard {shard}", request.name()))
-                .help("a customer's transfer is with the payer's shard; name --digests to look in all"));
+            return Err(Failure::rejected(format!("{} does not exist in shard {shard}", request.name()))
+                .help("a customer's transfer is stored on the payer's shard; pass --digests to search all \
+                     shards"));
         }
         build_proof(stored, &reply, request)
     }
@@ -133,11 +134,11 @@ impl Shards {
         }
         Err(match unsigned.first() {
             Some(shard) => Failure::rejected(format!(
-                "{name} is in shard {shard}, of which no digest lies in {}",
+                "{name} is in shard {shard}, which has no digest in {}",
                 digests.display()
             ))
-            .help("sign one with `fen proof digest`, or give --key to sign one now"),
-            None => Failure::rejected(format!("there is no {name} in any shard")),
+            .help("sign one with `fen proof digest`, or pass --key to sign one now"),
+            None => Failure::rejected(format!("{name} does not exist in any shard")),
         })
     }
 
@@ -146,7 +147,7 @@ impl Shards {
         let shard = shard_of(&older.digest)?;
         if older.digest.origin != newer.digest.origin {
             return Err(Failure::usage(format!(
-                "the digests are of {} and {}: give two of one shard",
+                "the digests are of {} and {}: both must be of the same shard",
                 older.digest.origin, newer.digest.origin
             )));
         }
@@ -166,7 +167,7 @@ pub(crate) fn check_shard_digests(connection: &ClusterArgs, digests: &Path) -> R
     for (shard, head) in shards.block_on(shards.client.heads(0, false))? {
         let root = |digest: &Digest| {
             if digest.identity != head.identity {
-                return Err(format!("it is of another ledger than shard {shard} of this cluster"));
+                return Err(format!("it belongs to a different ledger than shard {shard} of this cluster"));
             }
             let size = digest.head.size;
             let reply = shards.block_on(shards.client.consistency(shard, size, size));
@@ -179,8 +180,8 @@ pub(crate) fn check_shard_digests(connection: &ClusterArgs, digests: &Path) -> R
         mismatches.extend(found);
     }
     if count == 0 {
-        return Err(Failure::rejected(format!("no digest of any shard lies in {}", digests.display()))
-            .help("name the folder that `fen proof digest --digests` was given"));
+        return Err(Failure::rejected(format!("no shard digest found in {}", digests.display()))
+            .help("specify the directory that was passed to `fen proof digest --digests`"));
     }
     Ok(mismatches)
 }

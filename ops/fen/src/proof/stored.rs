@@ -107,12 +107,13 @@ pub(super) fn check_digests_in(
         match root(&digest) {
             Ok((root, _)) if root == Some(digest.head.root) => {}
             Ok((None, records)) => mismatches.push(format!(
-                "{}: it covers {} records, the journal has {records}: history was cut off",
+                "{}: it covers {} records, but the journal has {records}: history was truncated",
                 path.display(),
                 digest.head.size
             )),
             Ok((Some(root), _)) => mismatches.push(format!(
-                "{}: its root is {}, that of the same {} records in the journal is {root}: history was changed",
+                "{}: its root is {}, but the root of the same {} records in the journal is {root}: \
+                 history was modified",
                 path.display(),
                 digest.head.root,
                 digest.head.size

@@ -16,17 +16,18 @@ use std::time::{Duration, Instant};
 const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The advice printed if errors were found.
-const ADVICE: &str = "NOT ALL OF IT WAS FOUND RIGHT. Where a member did not answer or payments kept coming in, verify again. \
-                      Where a member has stopped, fen cluster status says why: it may alone have payments that were \
-                      answered, so follow the runbook FenMemberStopped. Where one that runs differs from the others, \
-                      keep its disk and put another node in its place: fen cluster replace-node.";
+const ADVICE: &str = "VERIFICATION FAILED. If a replica did not respond or payments kept arriving, verify again. If a \
+     replica has stopped, fen cluster status shows why: it may hold the only copy of acknowledged \
+     payments, so follow the runbook FenMemberStopped. If a running replica differs from the others, \
+     keep its disk and replace the node: fen cluster replace-node.";
 
 /// The advice printed if cross-shard transfers are booked on only one side.
-const ONE_SIDED_ADVICE: &str = "MONEY BETWEEN SHARDS IS ONLY ON ONE SIDE. If this cluster was restored from a backup, the backup was not of one \
-                         moment: take no payments here, and restore an earlier or a later one (fen cluster restore --backup NAME), \
-                         of which verify finds nothing wrong. Where there is none, have the payments of the times named above sent \
-                         again under their own ids: what is there is answered `exists`, and the side that is missing is added. \
-                         If it was not restored, keep all nodes' disks as they are and report it.";
+const ONE_SIDED_ADVICE: &str = "CROSS-SHARD TRANSFERS ARE BOOKED ON ONLY ONE SIDE. If this cluster was restored from a backup, that \
+     backup was not consistent: accept no payments here, and restore an earlier or a later one (fen \
+     cluster restore --backup NAME) that passes verification. If there is none, resubmit the payments \
+     from the times listed above with their original ids: an existing side returns `exists`, and the \
+     missing side is added. If the cluster was not restored, keep all nodes' disks as they are and \
+     report the problem.";
 
 fn advice(errors: &[String]) -> &'static str {
     if errors.iter().any(|error| error.starts_with("clearing account ")) { ONE_SIDED_ADVICE } else { ADVICE }
@@ -58,7 +59,7 @@ pub(super) fn run(
     };
     print_stdout(&if json { report.json()? } else { report.to_text("the cluster", advice(&audit.faults)) })?;
     if !json && report.passed() && reply.crossed > 0 {
-        print_stdout(&format!("{} transfers between shards, each settled once\n", print::count(reply.crossed)))?;
+        print_stdout(&format!("{} cross-shard transfers, each settled once\n", print::count(reply.crossed)))?;
     }
     Ok(if report.passed() { Exit::Done } else { Exit::Rejected })
 }
@@ -80,7 +81,7 @@ pub(crate) async fn audit_cluster(client: &Client) -> Result<(Audit, String), Fa
 
 /// Merges the totals of one replica per shard with the errors of all replicas.
 fn merge_audits(reply: &wire::VerifyReply) -> Result<(Audit, String), Failure> {
-    let malformed = || Failure::unreachable("the cluster's answer cannot be read");
+    let malformed = || Failure::unreachable("cannot parse the cluster's response");
     let mut audit = Audit { faults: reply.faults.clone(), ..Audit::default() };
     let mut digests = Vec::new();
     let mut counted_shards = BTreeSet::new();
@@ -103,8 +104,8 @@ fn merge_audits(reply: &wire::VerifyReply) -> Result<(Audit, String), Failure> {
     }
     if counted_shards.is_empty() {
         let reasons = reply.faults.join("; ");
-        return Err(Failure::unreachable(format!("no member of any shard has answered: {reasons}")).help(
-            "a node that was started just now needs some seconds; fen cluster status tells how it stands",
+        return Err(Failure::unreachable(format!("no replica of any shard responded: {reasons}")).help(
+            "a node that has just started needs a few seconds; fen cluster status shows its state",
         ));
     }
     Ok((audit, digests.join(" ")))

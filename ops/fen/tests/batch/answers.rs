@@ -105,7 +105,7 @@ fn encrypted_files_stay_readable_across_key_rotation() {
     assert_eq!(code(&sent_again), 3);
     assert!(err(&sent_again).contains("a key that was not given"), "{}", err(&sent_again));
     bank.file("files.key", &new);
-    assert_eq!(bank.batch(&["submit", text(&file)]).1[0]["taken"], 2, "sent again, it is known");
+    assert_eq!(bank.batch(&["submit", text(&file)]).1[0]["taken"], 2, "a resubmission is recognised");
 }
 
 #[test]
@@ -120,9 +120,9 @@ fn statement_shows_payer_texts_until_erased() {
     assert_eq!(
         texts(&payee_statement, "IBAN"),
         ["DE77999900000000000002", "DE07999900000000000001", "DE07999900000000000001"],
-        "its own, and of each payer"
+        "the account's own IBAN, then each payer's"
     );
-    assert!(texts(&payee_statement, "InstrId").is_empty(), "what the payer told his bank is his");
+    assert!(texts(&payee_statement, "InstrId").is_empty(), "the payer's instruction id is not disclosed to the payee");
     let paid = bank.statement(&[&payer, "--from", "2026-03-02", "--form", "camt.054"]);
     assert_eq!(texts(&paid, "InstrId"), ["I-INVOICE-4711", "I-INVOICE-4712"]);
     assert_eq!((texts(&paid, "PmtInfId"), texts(&paid, "Nm")), (vec!["B-1"; 2], vec!["Jörg Weiß"; 2]));
@@ -138,7 +138,7 @@ fn statement_shows_payer_texts_until_erased() {
     assert_no_plaintext(&bank);
     assert_eq!(bank.statement(&[&payee, "--from", "2026-03-02"]).matches("<Ntry>").count(), 2);
     assert_eq!(bank.result("INVOICES", "csv").matches(",ACSC,").count(), 2);
-    assert_eq!(bank.batch(&["submit", text(&file)]).1[0]["taken"], 2, "sent again, it is known");
+    assert_eq!(bank.batch(&["submit", text(&file)]).1[0]["taken"], 2, "a resubmission is recognised");
 }
 
 #[test]
@@ -154,7 +154,7 @@ fn open_day_has_no_closing_balance() {
     pay("A");
     let interim = bank.statement(&["1", "--from", "2026-03-02", "--to", "2027-10-31"]);
     assert_eq!(texts(&interim, "Cd")[..2], ["OPBD", "ITBD"]);
-    assert_eq!(texts(&interim, "ToDtTm"), ["2026-03-02T23:59:59"], "no day that has not come");
+    assert_eq!(texts(&interim, "ToDtTm"), ["2026-03-02T23:59:59"], "the statement must not extend into the future");
     bank.day_end("2026-03-02");
     let id = |arguments: &[&str]| {
         let statement = bank.statement(&[&["1"], arguments].concat());
@@ -175,7 +175,7 @@ fn open_day_has_no_closing_balance() {
         }
     }
     pay("B");
-    assert_eq!(id(&["--from", "2026-03-02"])[1], ids[0][1], "a closed day's statement is the same one");
+    assert_eq!(id(&["--from", "2026-03-02"])[1], ids[0][1], "a closed day's statement keeps its id");
     let output = run(&["batch", "statement", "1", "--from", "2027-01-01", "--data", text(&bank.data())], b"");
     assert!(err(&output).contains("has not come"), "{}", err(&output));
 }
@@ -204,7 +204,7 @@ fn status_report_shows_the_collected_amount() {
     bank.batch(&["submit", text(&file), "--rules", text(&rules), "--message-id", "COLLECT"]);
     let report = bank.result("COLLECT", "pain.002");
     assert_eq!(texts(&report, "GrpSts"), ["PART"]);
-    assert_eq!(texts(&report, "OrgnlCtrlSum"), ["609.345"; 2], "what is refused counts, too");
+    assert_eq!(texts(&report, "OrgnlCtrlSum"), ["609.345"; 2], "rejected items count too");
     assert_eq!(texts(&report, "DtldSts"), ["ACSC", "ACWC", "RJCT", "ACSC", "ACWC", "RJCT"]);
     assert_eq!(texts(&report, "DtldCtrlSum")[..3], ["7.00", "600.00", "2.345"]);
     assert_eq!(texts(&report, "AddtlInf")[0], "taken: 510.00 of 600.00 CNY; no more was there");

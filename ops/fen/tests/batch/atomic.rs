@@ -47,7 +47,7 @@ fn file_larger_than_a_command_is_atomic() {
         [&lines[0]["state"], &lines[0]["taken"], &lines[0]["refused"]],
         [&json!("done"), &json!(0), &json!(COUNT)]
     );
-    assert_eq!(bank.debits(1_000), (before.to_string(), "0".to_owned()), "what was reserved is let go");
+    assert_eq!(bank.debits(1_000), (before.to_string(), "0".to_owned()), "the reservations are released");
     let results = bank.result("SHORT", "csv");
     assert_eq!(results.matches("RJCT,ED05").count(), COUNT - 1);
     assert!(
@@ -106,7 +106,7 @@ fn atomic_file_survives_interruption() {
         let mut child = fen::fen(&submit).stdout(std::process::Stdio::null()).spawn().unwrap();
         let deadline = Instant::now() + Duration::from_mins(1);
         while outcomes_in(&data) < outcomes_min && child.try_wait().unwrap().is_none() {
-            assert!(Instant::now() < deadline, "nothing was done in a minute");
+            assert!(Instant::now() < deadline, "no progress within a minute");
             std::thread::yield_now();
         }
         child.kill().unwrap();
@@ -130,7 +130,7 @@ fn cancelling_atomic_file_releases_reservations() {
     let mut child = fen::fen(&submit).stdout(std::process::Stdio::null()).spawn().unwrap();
     let deadline = Instant::now() + Duration::from_mins(1);
     while outcomes_in(&data) < 1 && child.try_wait().unwrap().is_none() {
-        assert!(Instant::now() < deadline, "nothing was done in a minute");
+        assert!(Instant::now() < deadline, "no progress within a minute");
         std::thread::yield_now();
     }
     child.kill().unwrap();

@@ -41,9 +41,9 @@ fn corrected_file_is_held_until_confirmed() {
     assert_eq!(
         [1, 2, 3].map(|account| bank.received(account)),
         [100_000, 200_000, 0],
-        "nothing of it is done"
+        "no item of the file is posted"
     );
-    assert_eq!(bank.batch(&["status"]).1.len(), 1, "it is not in the registry");
+    assert_eq!(bank.batch(&["status"]).1.len(), 1, "the file is not in the registry");
 
     // Without the items that were already paid, the file is accepted immediately.
     let rest = bank.file(
@@ -205,7 +205,7 @@ fn resent_list_is_held_until_the_next_month() {
     }
     bank.day_end("2026-03-31");
     let next = bank.file("next.csv", &format!("{LIST}\n"));
-    assert_eq!(bank.batch(&["submit", text(&next)]).0, 0, "April has its own salaries");
+    assert_eq!(bank.batch(&["submit", text(&next)]).0, 0, "April's salaries are not duplicates");
     assert_eq!(bank.received(1), 6_500);
 }
 
@@ -240,7 +240,7 @@ fn regenerated_list_is_held_next_day_but_not_next_week() {
     let output = bank.rejection(&["submit", text(&bank.file("b.csv", &again))]);
     assert!(output.contains("2 items are paid") && output.contains("1 item is new"), "{output}");
     let payouts = wages("2026-03-03").replace("W-", "X-");
-    assert_eq!(bank.batch(&["submit", text(&bank.file("c.csv", &payouts))]).0, 0, "ids of their own");
+    assert_eq!(bank.batch(&["submit", text(&bank.file("c.csv", &payouts))]).0, 0, "different ids are not duplicates");
     assert_eq!(bank.batch(&["submit", text(&bank.file("d.csv", &wages("2026-03-09")))]).0, 0);
 }
 
@@ -267,5 +267,5 @@ fn payments_with_one_id_are_distinguished_by_instruction_id() {
     };
     assert!(statement().contains("for Bo") && !statement().contains("for Ann"), "{}", statement());
     bank.batch(&["erase", "PAY", "--item", "PAY"]);
-    assert!(!statement().contains("for Bo"), "whoever names the id means all of them");
+    assert!(!statement().contains("for Bo"), "erasing an id erases all items with that id");
 }

@@ -61,7 +61,7 @@ fn start(nodes: &Nodes, endpoints: &str, arguments: &[&str]) -> Child {
 fn wait_for(child: &mut Child, directory: &Path, outcomes: u64) {
     let deadline = Instant::now() + Duration::from_mins(3);
     while outcomes_in(directory) < outcomes && child.try_wait().unwrap().is_none() {
-        assert!(Instant::now() < deadline, "not {outcomes} outcomes in three minutes");
+        assert!(Instant::now() < deadline, "fewer than {outcomes} outcomes after three minutes");
         std::thread::sleep(Duration::from_millis(2));
     }
 }
@@ -147,7 +147,7 @@ fn assert_payer_texts_are_replicated(nodes: &Nodes, endpoints: &str, today: &str
     );
     assert!(output.matches("<Ustrd>Dues 9</Ustrd>").count() > 1, "{output}");
     nodes.run_ok(&[&["batch", "erase", "DUES", "--item", "D-8"][..], &without_files].concat());
-    assert!(statement().contains("Dues 9"), "another payment's text stays");
+    assert!(statement().contains("Dues 9"), "the other payments' texts must remain");
     nodes.run_ok(&[&["batch", "erase", "DUES"][..], &without_files].concat());
     assert!(!statement().contains("Dues 9"));
 }
@@ -223,7 +223,7 @@ fn atomic_files_loans_and_collections_work_across_shards() {
         "account_id": customer(3).to_string(), "amount": "5000"});
     assert_eq!(exec_line(&endpoints, &line_of_credit)["results"][0]["status"], "created");
     let customer_view = nodes.run_ok(&["customer", &customer(3).to_string(), "--endpoint", &endpoints]);
-    assert!(customer_view.contains("approved"), "a line of which nothing was drawn is shown: {customer_view}");
+    assert!(customer_view.contains("approved"), "an undrawn credit line must be shown: {customer_view}");
 
     // A standing instruction is stored in the cluster directory and executed when its day starts.
     let (payer, payee) = (customer(1), customer(2));

@@ -66,6 +66,6 @@ fn readme_lists_every_sample() {
     let readme = fs::read_to_string(examples().join("payments/README.md")).unwrap();
     for entry in fs::read_dir(examples().join("payments")).unwrap().flatten() {
         let name = entry.file_name().into_string().unwrap();
-        assert!(name == "README.md" || readme.contains(&name), "{name} is not explained");
+        assert!(name == "README.md" || readme.contains(&name), "{name} is not documented in the README");
     }
 }

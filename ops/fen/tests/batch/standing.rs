@@ -56,7 +56,7 @@ fn day_end_executes_standing_instructions() {
     assert_eq!(actual, expected, "{lines:?}");
     assert!(bank.result("STANDING-2026-04-02", "csv").contains("LOAN,repay,0,0,55,due,CNY,107.75,ACSC"));
     assert!(bank.result("STANDING-2026-04-02", "pain.002").contains(">107.75</InstdAmt>"));
-    assert!(executed_files(&bank.day_end("2026-04-06")).is_empty(), "each day is done once");
+    assert!(executed_files(&bank.day_end("2026-04-06")).is_empty(), "each day is executed once");
 
     let (_, list) = bank.batch(&["standing", "list"]);
     let next: Vec<[&Value; 2]> = list.iter().map(|line| [&line["name"], &line["next_on"]]).collect();

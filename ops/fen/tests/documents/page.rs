@@ -72,7 +72,7 @@ impl Page {
                 let body = body.join("\n");
                 assert!(
                     !["bash", "console", "shell"].contains(&language),
-                    "{}:{}: commands stand in a block of `sh`, without a prompt",
+                    "{}:{}: put commands in an `sh` block, without a prompt",
                     self.file.display(),
                     index + 1
                 );
@@ -80,7 +80,7 @@ impl Page {
                 if is_shell {
                     blocks.push(Block { line: index + 1, directive: directive.clone(), script: body, output: None });
                 } else if language == "text" && follows_shell_block {
-                    blocks.last_mut().expect("there is one before").output = Some(body);
+                    blocks.last_mut().expect("a shell block precedes this one").output = Some(body);
                 }
                 (directive, follows_shell_block) = (DEFAULT_DIRECTIVE, is_shell);
             } else if let Some(comment) = comment(line) {
@@ -186,7 +186,7 @@ fn blocks_are_parsed_from_a_page() {
     let text = "# A page\n\n<!-- exits 1 -->\n```sh\nfen pay 1 \\\n  2 3 # dear; me\n```\n```text\nno\n```\n\
                 Words.\n```text\nno output\n```\n<!-- not run: it is late -->\n```sh\nls | fen exec\n```\n";
     let page = Page { file: PathBuf::from("page.md"), text: text.to_owned() };
-    let [first, second] = &page.blocks()[..] else { panic!("two blocks") };
+    let [first, second] = &page.blocks()[..] else { panic!("expected two blocks") };
     assert_eq!((first.line, &first.directive, first.output.as_deref()), (4, &Directive::Runs { exit: 1 }, Some("no")));
     assert_eq!(calls_in(&first.script), ["fen pay 1    2 3"]);
     assert_eq!((&second.directive, second.output.as_deref()), (&Directive::NotRun, None));

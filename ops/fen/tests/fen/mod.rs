@@ -1,6 +1,6 @@
 //! Runs the built binary as a shell or another program would.
 
-#![allow(dead_code, reason = "each test file uses its part")]
+#![allow(dead_code, reason = "each test file uses only a subset")]
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
@@ -24,9 +24,9 @@ pub(crate) fn run(arguments: &[&str], input: &[u8]) -> Output {
     let mut stdin = child.stdin.take().expect("piped");
     let input = input.to_vec();
     let writer = std::thread::spawn(move || stdin.write_all(&input));
-    let output = child.wait_with_output().expect("the binary ends");
+    let output = child.wait_with_output().expect("the binary exits");
     // A command that exits early closes its input, so a write error is expected.
-    drop(writer.join().expect("the writer ends"));
+    drop(writer.join().expect("the writer thread finishes"));
     output
 }
 
@@ -42,7 +42,7 @@ pub(crate) fn err(output: &Output) -> String {
 
 /// Returns the exit code.
 pub(crate) fn code(output: &Output) -> i32 {
-    output.status.code().expect("not killed")
+    output.status.code().expect("the process was not killed by a signal")
 }
 
 /// Returns a path as text.
@@ -74,7 +74,7 @@ impl Session {
 
     /// Sends one line and waits for its reply. Returns `None` if the process has exited.
     pub(crate) fn try_send(&mut self, line: &str) -> Option<String> {
-        let stdin = self.stdin.as_mut().expect("not ended");
+        let stdin = self.stdin.as_mut().expect("the session is still open");
         stdin.write_all(line.as_bytes()).and_then(|()| stdin.write_all(b"\n")).ok()?;
         stdin.flush().ok()?;
         let mut reply = String::new();
@@ -91,6 +91,6 @@ impl Session {
     /// Closes the input and returns the exit code.
     pub(crate) fn finish(mut self) -> i32 {
         drop(self.stdin.take());
-        self.child.wait().expect("the binary ends").code().expect("not killed")
+        self.child.wait().expect("the binary exits").code().expect("the process was not killed by a signal")
     }
 }

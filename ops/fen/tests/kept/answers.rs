@@ -16,19 +16,19 @@ fn compare(old: &Value, new: &Value, path: &str, mismatches: &mut Vec<String>) {
             for (key, old) in old.iter().filter(|(key, _)| !VOLATILE_FIELDS.contains(&key.as_str()) && !is_request_time(key)) {
                 match new.get(key) {
                     Some(new) => compare(old, new, &format!("{path}.{key}"), mismatches),
-                    None => mismatches.push(format!("{path}.{key} is gone")),
+                    None => mismatches.push(format!("{path}.{key} is missing")),
                 }
             }
         }
         (Value::Array(old), Value::Array(new)) => {
             if old.len() != new.len() {
-                mismatches.push(format!("{path} had {} entries and has {}", old.len(), new.len()));
+                mismatches.push(format!("{path} had {} entries and now has {}", old.len(), new.len()));
             }
             for (index, (old, new)) in old.iter().zip(new).enumerate() {
                 compare(old, new, &format!("{path}[{index}]"), mismatches);
             }
         }
-        (old, new) if old != new => mismatches.push(format!("{path} was {old} and is {new}")),
+        (old, new) if old != new => mismatches.push(format!("{path} was {old} and is now {new}")),
         _same => {}
     }
 }
@@ -38,12 +38,12 @@ pub(crate) fn differences(old: &[&str], new: &str) -> Vec<String> {
     let new: Vec<&str> = new.lines().collect();
     let mut mismatches = Vec::new();
     if old.len() != new.len() {
-        mismatches.push(format!("had {} lines and has {}: {:.200?}", old.len(), new.len(), new));
+        mismatches.push(format!("had {} lines and now has {}: {:.200?}", old.len(), new.len(), new));
     }
     for (old, new) in old.iter().zip(new) {
         match (serde_json::from_str(old), serde_json::from_str(new)) {
             (Ok(old), Ok(new)) => compare(&old, &new, "", &mut mismatches),
-            _text if *old != new => mismatches.push(format!("was {old:?} and is {new:?}")),
+            _text if *old != new => mismatches.push(format!("was {old:?} and is now {new:?}")),
             _same => {}
         }
     }

@@ -1,6 +1,6 @@
 //! Runs nodes as separate processes on loopback, with their configuration files in one directory.
 
-#![allow(dead_code, reason = "each test file uses some of it")]
+#![allow(dead_code, reason = "each test file uses only part of this module")]
 
 use fen_cluster::local::Layout;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -62,7 +62,7 @@ impl Nodes {
 
     /// Starts a node with extra arguments and environment variables.
     pub(crate) fn start_with(&mut self, node: u64, arguments: &[&str], variables: &[(&str, &str)]) {
-        assert!(self.try_start(node, arguments, variables), "node {node} has ended at once");
+        assert!(self.try_start(node, arguments, variables), "node {node} exited immediately");
     }
 
     /// Starts a node that may be rejected during startup, and returns whether it came up.
@@ -79,10 +79,10 @@ impl Nodes {
         let mut line = String::new();
         BufReader::new(child.stdout.take().unwrap()).read_line(&mut line).unwrap();
         if line.is_empty() {
-            assert!(!child.wait().unwrap().success(), "node {node} has ended and says nothing");
+            assert!(!child.wait().unwrap().success(), "node {node} exited successfully without any output");
             return false;
         }
-        assert!(line.contains("is up"), "node {node} says {line:?}");
+        assert!(line.contains("is up"), "node {node} printed {line:?}");
         self.running.push((node, child));
         true
     }

@@ -169,7 +169,8 @@ async fn random_requests_under_random_grants_match_the_docs() {
             mismatches += 1;
             let operation = operation.name();
             eprintln!(
-                "request {requests}: {operation} by {interface:?}, {subject:?}, as {roles:?}: {observed:?}, not {expected:?}: {response}"
+                "request {requests}: {operation} via {interface:?}, {subject:?}, as {roles:?}: got \
+                 {observed:?}, expected {expected:?}: {response}"
             );
         }
         if requests.is_multiple_of(WITHDRAW_EVERY) {
@@ -183,20 +184,21 @@ async fn random_requests_under_random_grants_match_the_docs() {
     }
     let missing = coverage.missing();
     eprintln!(
-        "{requests} requests, {} operations by their ways, {} times a role and a scope, {} not met",
+        "{requests} requests, {} operation/interface pairs, {} combinations with role and scope, {} \
+         not covered",
         coverage.interfaces.len(),
         coverage.covered.len(),
         missing.len()
     );
-    assert_eq!(mismatches, 0, "FEN_SEED={seed}: the lines above");
-    assert!(seconds < LONG_SECONDS || missing.is_empty(), "not met: {missing:?}");
+    assert_eq!(mismatches, 0, "FEN_SEED={seed}: see the mismatches above");
+    assert!(seconds < LONG_SECONDS || missing.is_empty(), "not covered: {missing:?}");
 }
 
 impl Bank {
     /// Withdraws all pending proposals, each as its proposer.
     async fn withdraw_all(&self, reader: &str) {
         let Ok(AccessReply::Proposals(all)) = self.access_request(reader, &Request::Proposals).await else {
-            panic!("no list")
+            panic!("expected a list of proposals")
         };
         for view in all {
             let proposer = view.proposal.by.short();
@@ -221,7 +223,7 @@ impl Bank {
             let pending = self.access_request("sun", &Request::Order(command)).await.unwrap_err();
             let id = proposal_id_in(&pending).unwrap_or_else(|| panic!("{pending}"));
             let Ok(AccessReply::Proposals(all)) = self.access_request("wu", &Request::Proposals).await else {
-                panic!("no list")
+                panic!("expected a list of proposals")
             };
             let hash = all.iter().find(|view| view.proposal.id == id).unwrap().proposal.hash();
             self.access_request("wu", &Request::Release { id, hash }).await.unwrap();

@@ -105,7 +105,7 @@ impl OperationRequest {
 
 /// Returns the request for an operation on customer accounts, account agreements or payments.
 #[allow(clippy::too_many_lines, reason = "a few lines for each operation")]
-#[allow(clippy::wildcard_enum_match_arm, reason = "`asked` names them all")]
+#[allow(clippy::wildcard_enum_match_arm, reason = "the caller matches exhaustively")]
 fn account_request(operation: Operation, subject: Subject) -> Option<OperationRequest> {
     use Operation as Op;
     let Subject { ledger, id, amount } = subject;
@@ -223,7 +223,7 @@ fn account_request(operation: Operation, subject: Subject) -> Option<OperationRe
 }
 
 /// Returns the request for a loan operation, named as in `fen exec`.
-#[allow(clippy::wildcard_enum_match_arm, reason = "`asked` names them all")]
+#[allow(clippy::wildcard_enum_match_arm, reason = "the caller matches exhaustively")]
 fn loan_request(operation: Operation, subject: Subject) -> Option<OperationRequest> {
     use Operation as Op;
     let Subject { id, amount, .. } = subject;

@@ -24,8 +24,8 @@ use std::process::ExitCode;
   fen-from-parquet loans.parquet --out loans.csv
   fen batch submit loans.csv --rules ops/examples/batch.toml --data ./books
 
-The file gets its name when it is whole. Exits 0 done, 1 where a column has no exact form as text, 2 called wrongly, 3
-cannot read or write."
+The file gets its final name when it is complete. Exit codes: 0 success, 1 a column has no exact text form, 2 usage error,
+3 read or write error."
 )]
 struct Arguments {
     /// The Parquet file.
@@ -105,7 +105,7 @@ fn cell(field: &Field) -> Result<String, &'static str> {
         Field::Float16(_) | Field::Float(_) | Field::Double(_) => {
             return Err("is a floating-point number; write amounts and rates as DECIMAL or as text");
         }
-        Field::Bytes(_) => return Err("is bytes without a meaning; annotate texts as STRING"),
+        Field::Bytes(_) => return Err("is raw binary data; annotate text columns as STRING"),
         Field::Bool(_)
         | Field::TimeMillis(_)
         | Field::TimeMicros(_)
@@ -114,7 +114,7 @@ fn cell(field: &Field) -> Result<String, &'static str> {
         | Field::Group(_)
         | Field::ListInternal(_)
         | Field::MapInternal(_) => {
-            return Err("has no form in a payment file; leave the column out, or write a DATE or a text");
+            return Err("has a type that payment files do not support; omit the column, or write it as DATE or text");
         }
     })
 }
@@ -182,7 +182,7 @@ mod tests {
             "\"id\",\"amount\",\"on\"\n\"A \"\"1\"\"\",\"10.50\",\"2026-03-02\"\n\"B\",\"0.07\",\"\"\n"
         );
         write(&from, Some(0.05));
-        let ExitError(code, message) = convert(&from, &to).expect_err("floats are refused");
+        let ExitError(code, message) = convert(&from, &to).expect_err("floats are rejected");
         assert!(code == 1 && message.contains("'rate' is a floating-point"), "{message}");
         fs::write(&from, b"no table").expect("written");
         assert_eq!(convert(&from, &to).expect_err("no Parquet").0, 3);

@@ -63,12 +63,13 @@ impl PositionTopic {
     /// Returns the number of partitions of a topic, or an error if it does not exist.
     pub(super) fn partition_count(&self, topic: &str) -> Result<i32, String> {
         let metadata = self.consumer.fetch_metadata(Some(topic), METADATA_TIMEOUT);
-        let metadata = metadata.map_err(|error| format!("Kafka does not answer: {}", error_message(&error)))?;
+        let metadata = metadata.map_err(|error| format!("Kafka is not responding: {}", error_message(&error)))?;
         let partitions =
             metadata.topics().iter().find(|entry| entry.name() == topic).map_or(0, |entry| entry.partitions().len());
         if partitions == 0 {
             return Err(format!(
-                "there is no topic '{topic}', or this user may not see it: docs/events.md says how to create it"
+                "topic '{topic}' does not exist or is not visible to this user: docs/events.md \
+                 describes how to create it"
             ));
         }
         i32::try_from(partitions).map_err(|error| error.to_string())
@@ -127,10 +128,10 @@ impl PositionTopic {
                     received_at = Instant::now();
                     let parsed = serde_json::from_slice(message.payload().unwrap_or_default());
                     last =
-                        Some(parsed.map_err(|_| format!("'{}' has other records than positions", self.topic))?);
+                        Some(parsed.map_err(|_| format!("topic '{}' contains records that are not positions", self.topic))?);
                 }
             }
         }
-        Err(format!("'{}' cannot be read to its end", self.topic))
+        Err(format!("timed out reading topic '{}' to its end", self.topic))
     }
 }

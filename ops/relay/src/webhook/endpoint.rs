@@ -108,7 +108,7 @@ impl Endpoint {
             .map_err(|error| delivery_error(error.to_string()))?;
         let result = tokio::time::timeout(self.timeout, self.post(request)).await;
         result.unwrap_or_else(|_elapsed| {
-            Err(delivery_error(format!("no answer within {} s", self.timeout.as_secs())))
+            Err(delivery_error(format!("no response within {} s", self.timeout.as_secs())))
         })
     }
 
@@ -123,12 +123,12 @@ impl Endpoint {
         let body =
             body.map(|body| String::from_utf8_lossy(&body.to_bytes()).trim().to_owned()).unwrap_or_default();
         let excerpt: String = body.chars().take(EXCERPT_CHARS_MAX).collect();
-        let hint = if status.is_redirection() { "; give the address that it leads to" } else { "" };
+        let hint = if status.is_redirection() { "; configure the URL that it redirects to" } else { "" };
         Err(DeliveryError { reason: describe_response(status, &excerpt) + hint, retry_delay })
     }
 }
 
 fn describe_response(status: StatusCode, excerpt: &str) -> String {
     let colon = if excerpt.is_empty() { "" } else { ": " };
-    format!("it answers {status}{colon}{excerpt}")
+    format!("endpoint returned {status}{colon}{excerpt}")
 }

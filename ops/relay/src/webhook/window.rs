@@ -104,7 +104,7 @@ mod tests {
         assert_eq!(pages, [0, 0, 1]);
         window.mark_done(1);
         window.mark_done(0);
-        assert_eq!(window.advance(), None, "one of the first page is still under way");
+        assert_eq!(window.advance(), None, "an event of the first page is still in flight");
         window.mark_done(0);
         assert_eq!(window.advance().unwrap().position, "c");
         assert!(window.has_capacity() && window.advance().is_none());

@@ -1,6 +1,6 @@
 //! Tests that a paying caller is authorised against the grants at the current position of a shard's log.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use super::*;
 use crate::shard::cross_shard_transfer::table::CrossShardTable;
@@ -113,7 +113,7 @@ impl GrantsFixture {
 
     fn rejection(&mut self, callers: &str, amount: u128) -> String {
         let (before, response) = (self.ledger.shard().book().tail().next_number(), self.pay(callers, amount, 0));
-        assert_eq!(self.ledger.shard().book().tail().next_number(), before, "what is refused leaves no trace");
+        assert_eq!(self.ledger.shard().book().tail().next_number(), before, "a rejected command must leave no record");
         parse_rejection(&response).unwrap_or_default()
     }
 }
@@ -131,9 +131,9 @@ fn shard_authorizes_by_grants_at_its_log_position() {
         person: Some(parse_principal("clerk")),
     });
     bank.sync_grants();
-    assert_eq!(parse_rejection(&bank.pay("person/stranger", 5, 0)), None, "grants are only watched");
+    assert_eq!(parse_rejection(&bank.pay("person/stranger", 5, 0)), None, "grants are in audit-only mode");
     bank.access.change(AccessChange::Close { by: parse_principal("sun"), at: 2 }).unwrap();
-    assert_eq!(parse_rejection(&bank.pay("person/stranger", 5, 0)), None, "the shard has not heard of it");
+    assert_eq!(parse_rejection(&bank.pay("person/stranger", 5, 0)), None, "the shard has not received the update yet");
     bank.sync_grants();
 
     assert_eq!(
@@ -163,7 +163,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     bank.access.change(AccessChange::Release { id: 1, hash, by: parse_principal("wu"), at: 4 }).unwrap();
     let change = AccessChange::Order { order, by: Some(parse_principal("sun")), at: 5, proposal: Some(1) };
     bank.access.change(change).unwrap();
-    assert_eq!(parse_rejection(&bank.pay("person/chief", 5, 0)), None, "until the shard hears of it");
+    assert_eq!(parse_rejection(&bank.pay("person/chief", 5, 0)), None, "allowed until the shard receives the update");
     bank.sync_grants();
     assert!(bank.rejection("person/chief", 5).contains("lacks the role"));
 
@@ -204,9 +204,9 @@ fn small_payments_count_towards_the_daily_limit() {
     for name in ["person/clerk", "person/desk"] {
         assert!(bank.rejection(name, 400).contains("10.00 CNY a day"), "{name}");
     }
-    assert!(is_allowed(&pay_first(&mut bank)), "sent again it is answered as it was");
+    assert!(is_allowed(&pay_first(&mut bank)), "a retry must get the original response");
     assert!(is_allowed(&bank.pay("person/clerk, released by person/chief", 400, 0)));
-    assert!(is_allowed(&bank.pay("person/desk", 200, 0)), "what the chief released is on the chief's word");
+    assert!(is_allowed(&bank.pay("person/desk", 200, 0)), "an approved payment counts against the approver");
     assert!(bank.rejection("person/clerk", 1).contains("a day"));
     // A payment that the ledger rejects does not count.
     bank.now += NANOSECONDS_PER_DAY;
@@ -246,7 +246,7 @@ fn posting_a_reservation_counts_against_the_poster() {
         let (post, void) = (TransferFlags::POST_PENDING_TRANSFER, TransferFlags::VOID_PENDING_TRANSFER);
         let all = u128::MAX;
         assert_eq!(end(&singles[0], all, post).is_some(), counts, "behaviour {behaviour}");
-        assert_eq!(end(&singles[1], 0, void), None, "nothing goes anywhere");
+        assert_eq!(end(&singles[1], 0, void), None, "a void moves no money");
         assert_eq!(end(&singles[2], all, post), None);
         assert_eq!(end(&singles[3], all, post), None);
         let mut end_chain = |chain: &[Transfer; 2], flags| {
@@ -349,7 +349,7 @@ fn chain_counts_as_one_and_unlimited_account_needs_limit_permission() {
         assert_eq!(parse_rejection(&response).is_some(), is_rejected, "behaviour {behaviour}");
         let self_approved =
             bank.submit("person/li, released by person/li", 0, (book::CREATE_ACCOUNTS, account.as_bytes()));
-        assert_eq!(parse_rejection(&self_approved).is_some(), is_rejected, "one person is not two");
+        assert_eq!(parse_rejection(&self_approved).is_some(), is_rejected, "a user cannot approve their own command");
     }
 }
 
@@ -381,7 +381,7 @@ fn teller_lifts_only_teller_set_limits() {
     assert_eq!(set(&mut bank, "person/clerk", 1, blocked, Some(5)), None);
     assert_eq!(set(&mut bank, "person/desk", 1, active, None), None);
     assert_eq!(set(&mut bank, "person/li", 2, active, Some(1_000)), None);
-    assert_eq!(set(&mut bank, "person/clerk", 2, blocked, Some(1_000)), None, "less is everybody's");
+    assert_eq!(set(&mut bank, "person/clerk", 2, blocked, Some(1_000)), None, "any teller may tighten restrictions");
     for (state, day_max) in [(active, Some(1_000)), (blocked, Some(1_001)), (blocked, None)] {
         let rejection = set(&mut bank, "person/clerk", 2, state, day_max).unwrap();
         assert!(
@@ -419,7 +419,7 @@ fn limit_changes_need_currency_scope_but_state_changes_do_not() {
     let (active, blocked) = (CustomerState::Active, CustomerState::Blocked);
     assert_eq!(set(&mut bank, "person/clerk", active, 840, Some(5)).as_deref(), Some(out_of_scope));
     assert_eq!(set(&mut bank, "person/li", active, 840, Some(5)), None);
-    assert_eq!(set(&mut bank, "person/clerk", blocked, 840, Some(5)), None, "the limits stay");
+    assert_eq!(set(&mut bank, "person/clerk", blocked, 840, Some(5)), None, "the limits are unchanged");
     let rejection = set(&mut bank, "person/clerk", blocked, 156, Some(5)).unwrap();
     assert!(rejection.contains("lacks the role loan_officer"), "{rejection}");
 }

@@ -253,48 +253,48 @@ const RULES: &[Rule] = &[
         &[AccountClosed],
         &[Act::RepayAhead],
         "account_already_closed",
-        "a closed account takes only the void of what closed it",
+        "a closed account accepts only the void of its closing transfer",
     ),
-    only(&[AtOwedMax], &[Act::RepayAhead], "created", "she owes as much as before"),
-    only(&[AtDayMax, AtOwedMax], &[Act::MoveOwn], "created", "what moves between her own accounts is free"),
-    only(&[CustomerClosed], &[Act::BuyPart], "customer_is_closed", "for who is closed nothing begins anew")
+    only(&[AtOwedMax], &[Act::RepayAhead], "created", "her total debt does not change"),
+    only(&[AtDayMax, AtOwedMax], &[Act::MoveOwn], "created", "transfers between her own accounts are exempt"),
+    only(&[CustomerClosed], &[Act::BuyPart], "customer_is_closed", "a closed customer cannot start anything new")
         .cross_shard("exceeds_credits"),
-    kinds(&[CustomerClosed, Empty], &[Pays], "exceeds_credits", "she has nothing"),
+    kinds(&[CustomerClosed, Empty], &[Pays], "exceeds_credits", "she has no funds"),
     kinds(
         &[AccountClosed],
         &[Pays],
         "debit_account_already_closed",
-        "a closed account takes only the void of what closed it",
+        "a closed account accepts only the void of its closing transfer",
     ),
-    kinds(&[Dormant], &[Pays], "debit_account_is_dormant", "a dormant account takes money and pays none"),
+    kinds(&[Dormant], &[Pays], "debit_account_is_dormant", "a dormant account can receive but not pay"),
     kinds(
         &[Blocked, Deceased],
         &[Pays],
         "customer_may_not_pay",
-        "who is blocked or dead pays nothing, and is paid",
+        "a blocked or deceased customer can receive but not pay",
     ),
-    kinds(&[Held], &[Pays], "exceeds_holds", "what is held stays where it is"),
-    kinds(&[AtDayMax], &[Pays], "exceeds_customer_day_max", "limits count what she pays to others"),
+    kinds(&[Held], &[Pays], "exceeds_holds", "held funds cannot be moved"),
+    kinds(&[AtDayMax], &[Pays], "exceeds_customer_day_max", "limits count her payments to others"),
     kinds(
         &[AtOwedMax],
         &[Pays],
         "exceeds_customer_owed_max",
-        "limits count what she owes on all accounts and loans",
+        "limits count her debt on all accounts and loans",
     ),
-    kinds(&[AtTotalMax], &[Pays], "exceeds_total_max", "an account's rule looks at all that it pays"),
-    only(&[AccountClosed], &[Act::OpenWithBalance], "created", "it is another account"),
+    kinds(&[AtTotalMax], &[Pays], "exceeds_total_max", "a spending rule covers all payments from the account"),
+    only(&[AccountClosed], &[Act::OpenWithBalance], "created", "it is a different account"),
     kinds(
         &[AccountClosed],
         &[Receives],
         "credit_account_already_closed",
-        "a closed account takes only the void of what closed it",
+        "a closed account accepts only the void of its closing transfer",
     ),
-    kinds(&[CustomerClosed], &[Receives], "customer_is_closed", "who is closed is not paid either"),
+    kinds(&[CustomerClosed], &[Receives], "customer_is_closed", "a closed customer cannot receive payments either"),
     kinds(
         &[AtBalanceMax],
         &[Receives],
         "exceeds_customer_balance_max",
-        "her accounts together hold no more than this",
+        "her combined balance is capped",
     ),
     // Parts of receivables are a means of payment. Their holder is checked on the shard of the holder's
     // account.
@@ -302,24 +302,24 @@ const RULES: &[Rule] = &[
         &[Dormant],
         &[Act::SellPart, Act::PassPart],
         "debit_account_is_dormant",
-        "a dormant account takes money and pays none",
+        "a dormant account can receive but not pay",
     )
     .cross_shard("created"),
     only(
         &[Blocked, Deceased],
         &[Act::SellPart, Act::PassPart],
         "customer_may_not_pay",
-        "who pays nothing hands over no claim",
+        "a customer who may not pay may not assign a receivable",
     )
     .cross_shard("created"),
-    only(&[Held], &[Act::SellPart, Act::PassPart], "exceeds_holds", "all that she has stays where it is")
+    only(&[Held], &[Act::SellPart, Act::PassPart], "exceeds_holds", "all of her assets are held")
         .cross_shard("created"),
     // Reservations.
     only(
         &[AccountClosed],
         &[Act::Post, Act::PostChain],
         "debit_account_already_closed",
-        "a closed account takes only the void of what closed it",
+        "a closed account accepts only the void of its closing transfer",
     )
     .cross_shard("created"),
     // Reversals are not blocked by limits, rules, holds or customer states.
@@ -327,106 +327,106 @@ const RULES: &[Rule] = &[
         &[AccountClosed],
         &[Act::TakeBackPayment, Act::TakeBackPurchase],
         "credit_account_already_closed",
-        "only a closed account keeps it back, or too little money",
+        "only a closed account or insufficient funds block a reversal",
     ),
     only(
         &[AccountClosed],
         &[Act::TakeBackSale],
         "debit_account_already_closed",
-        "only a closed account keeps it back, or too little money",
+        "only a closed account or insufficient funds block a reversal",
     ),
     only(
         &[Empty],
         &[Act::TakeBackSale],
         "exceeds_credits",
-        "only a closed account keeps it back, or too little money",
+        "only a closed account or insufficient funds block a reversal",
     ),
     only(
         &[CustomerClosed],
         &[Act::TakeBackPayment],
         "customer_is_closed",
-        "who is closed is not paid either",
+        "a closed customer cannot receive payments either",
     ),
     // Loans.
     only(
         &[MonthClosed],
         &[Act::LendLate, Act::RepayLate, Act::EnterLate],
         "period_is_closed",
-        "nothing is dated into a month that is closed",
+        "nothing can be backdated into a closed month",
     ),
     only(
         &[AccountClosed],
         &[Act::OpenLine, Act::TakeBackRepayment],
         "account_already_closed",
-        "a closed account takes only the void of what closed it",
+        "a closed account accepts only the void of its closing transfer",
     ),
     kinds(
         &[AccountClosed],
         &[Borrows, Repays],
         "account_already_closed",
-        "a closed account takes only the void of what closed it",
+        "a closed account accepts only the void of its closing transfer",
     ),
-    kinds(&[CustomerClosed, Empty], &[Repays], "exceeds_credits", "she has nothing"),
+    kinds(&[CustomerClosed, Empty], &[Repays], "exceeds_credits", "she has no funds"),
     only(
         &[CustomerClosed, Blocked, Deceased],
         &[Act::Lend, Act::LendLate, Act::OpenLine],
         "customer_may_not_borrow",
-        "nothing is lent to who is blocked, dead or gone",
+        "a blocked, deceased or closed customer cannot borrow",
     ),
     only(
         &[AtOwedMax],
         &[Act::Lend, Act::LendLate],
         "exceeds_customer_owed_max",
-        "limits count what she owes on all accounts and loans",
+        "limits count her debt on all accounts and loans",
     ),
     // Agreements.
     only(
         &[CustomerClosed],
         &[Act::OpenDeposit, Act::ConfirmClaim],
         "customer_is_closed",
-        "for who is closed nothing begins anew",
+        "a closed customer cannot start anything new",
     ),
     only(
         &[Blocked, Deceased],
         &[Act::ConfirmClaim],
         "customer_may_not_pay",
-        "who may pay nothing promises no money",
+        "a customer who may not pay may not commit to a payment",
     ),
-    only(&[Dormant], &[Act::ConfirmClaim], "debit_account_is_dormant", "a promise is judged as a payment"),
-    only(&[Held], &[Act::ConfirmClaim], "exceeds_holds", "a promise is judged as a payment"),
-    only(&[AtDayMax], &[Act::ConfirmClaim], "exceeds_customer_day_max", "a promise is judged as a payment"),
-    only(&[AtOwedMax], &[Act::ConfirmClaim], "exceeds_customer_owed_max", "a promise is judged as a payment"),
-    only(&[AtTotalMax], &[Act::ConfirmClaim], "exceeds_total_max", "a promise is judged as a payment"),
-    only(&[CustomerClosed], &[Act::CloseDeposit], "exists", "closing her closed her deposit"),
+    only(&[Dormant], &[Act::ConfirmClaim], "debit_account_is_dormant", "a commitment is checked like a payment"),
+    only(&[Held], &[Act::ConfirmClaim], "exceeds_holds", "a commitment is checked like a payment"),
+    only(&[AtDayMax], &[Act::ConfirmClaim], "exceeds_customer_day_max", "a commitment is checked like a payment"),
+    only(&[AtOwedMax], &[Act::ConfirmClaim], "exceeds_customer_owed_max", "a commitment is checked like a payment"),
+    only(&[AtTotalMax], &[Act::ConfirmClaim], "exceeds_total_max", "a commitment is checked like a payment"),
+    only(&[CustomerClosed], &[Act::CloseDeposit], "exists", "closing the customer closed her deposit"),
     only(
         &[CustomerClosed],
         &[Act::Reactivate, Act::ValueTransfer],
         "deposit_not_found",
-        "closing her closed her deposit",
+        "closing the customer closed her deposit",
     ),
-    only(&[Dormant], &[Act::CloseDeposit], "deposit_is_dormant", "her customer has to show up first"),
-    only(&[Dormant], &[Act::Reactivate], "created", "that is what it is for"),
+    only(&[Dormant], &[Act::CloseDeposit], "deposit_is_dormant", "the customer must reactivate the account first"),
+    only(&[Dormant], &[Act::Reactivate], "created", "this is the operation's purpose"),
     only(&[], &[Act::Reactivate], "exists", "she is not dormant"),
-    only(&[], &[Act::ValueTransfer], "exists", "it counts from that day already"),
-    only(&[Held], &[Act::Release], "created", "that is what it is for"),
-    only(&[], &[Act::Release], "hold_not_found", "nothing is held"),
-    only(&[MonthClosed], &[Act::ClosePeriod], "exists", "closing December has closed November"),
-    only(&[MonthClosed], &[Act::ReopenPeriod], "created", "that is what it is for"),
-    only(&[], &[Act::ReopenPeriod], "period_is_not_closed", "no month is"),
+    only(&[], &[Act::ValueTransfer], "exists", "it already has that value date"),
+    only(&[Held], &[Act::Release], "created", "this is the operation's purpose"),
+    only(&[], &[Act::Release], "hold_not_found", "there is no hold"),
+    only(&[MonthClosed], &[Act::ClosePeriod], "exists", "closing December also closed November"),
+    only(&[MonthClosed], &[Act::ReopenPeriod], "created", "this is the operation's purpose"),
+    only(&[], &[Act::ReopenPeriod], "period_is_not_closed", "no month is closed"),
 ];
 
 /// Returns the expected status and the rule behind it.
 fn expected(operation: Act, condition: Condition, topology: Topology) -> (&'static str, &'static str) {
     // The only operation that is not supported across shards: see docs/limits.md.
     if operation == Act::PostChain && topology != Topology::OneBook {
-        return ("pending_transfer_not_found", "chains do not reach over shards");
+        return ("pending_transfer_not_found", "chains cannot span shards");
     }
     let applies = |rule: &&Rule| {
         let condition_matches = rule.when.is_empty() || rule.when.contains(&condition);
         condition_matches && (rule.kinds.contains(&operation.kind()) || rule.operations.contains(&operation))
     };
     let rule = RULES.iter().find(applies);
-    rule.map_or(("created", "nothing keeps it back"), |rule| {
+    rule.map_or(("created", "no rule blocks it"), |rule| {
         (if topology == Topology::OneBook { rule.status } else { rule.cross_shard }, rule.reason)
     })
 }
@@ -523,13 +523,13 @@ fn run_table(topology: Topology, anna_moves: bool) {
             let is_repeatable = matches!(operation, Act::Lapse | Act::SetLimit)
                 || operation == Act::SetCustomer && condition == Condition::LimitsInDollars;
             assert!(retry_status != "created" || is_repeatable, "{cell}, again");
-            assert_eq!(cluster.observe_in_yuan(condition), after, "{cell}, again: {retry_status}");
+            assert_eq!(cluster.observe_in_yuan(condition), after, "{cell}, retry: {retry_status}");
 
             if succeeded && condition != AccountClosed && cluster.reverse(operation, &cell) {
                 let residual =
                     if operation.kind() == Resolves { expected_changes(Act::Void, condition) } else { Observation::default() };
-                assert_eq!(cluster.observe_in_yuan(condition), before + residual, "{cell}, taken back");
-                assert_eq!(cluster.ledger(), ledger, "{cell}, taken back for everybody");
+                assert_eq!(cluster.observe_in_yuan(condition), before + residual, "{cell}, reversed");
+                assert_eq!(cluster.ledger(), ledger, "{cell}, reversed for all parties");
             }
             cluster.check(&cell);
         }

@@ -26,7 +26,7 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
         |environment: &Environment, shard, id| environment.shard_books(shard).shard().book().account(id).unwrap();
     let payer = account(&environment, 1, anna);
     assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (400, 0));
-    assert_eq!(record_count(&environment, 1), before[0], "nothing has happened yet");
+    assert_eq!(record_count(&environment, 1), before[0], "no record is written yet");
     let position = environment.shard_books(1).shard().book().position(anna).unwrap();
     assert_eq!(position.pendings.iter().map(|open| open.id).collect::<Vec<_>>(), [transfer.id]);
     // Funds in flight cannot be spent, and their id cannot be reused.
@@ -100,7 +100,7 @@ fn payment_is_aborted_unless_already_credited() {
     let aborted = environment.apply(2, kind::ABANDON, &steps::encode_step((1, 2), &sent));
     let decisions = steps::copy::<LegDecision>(&aborted).unwrap();
     assert_eq!(decisions[0].status(), Some(Status::IdAlreadyFailed));
-    assert_eq!(decisions[1].as_bytes(), &credited[..], "what has come in stays");
+    assert_eq!(decisions[1].as_bytes(), &credited[..], "a credited payment stays credited");
     // Aborting is idempotent, and a late step gets the same decision.
     let legs = steps::encode_step((1, 2), &sent);
     assert_eq!(environment.apply(2, kind::ABANDON, &legs), aborted);

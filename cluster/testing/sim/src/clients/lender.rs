@@ -125,7 +125,7 @@ impl Lender {
         if let Some(reply) = replies::loan_reply(&command, &reply) {
             return reply;
         }
-        self.client.context.trace.fail(&format!("a loan command has another one's answer: {reply:?}"));
+        self.client.context.trace.fail(&format!("the reply does not match the loan command: {reply:?}"));
         std::future::pending().await
     }
 

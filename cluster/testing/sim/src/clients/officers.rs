@@ -24,7 +24,7 @@ pub struct BarredPeriod {
 
 /// Returns the principal under which a client pays.
 pub fn payer_principal(payer: u64) -> Principal {
-    format!("service/payer-{payer}").parse().expect("a name of letters and digits")
+    format!("service/payer-{payer}").parse().expect("the name consists of valid characters")
 }
 
 /// The security officers' client. See the module documentation.
@@ -47,7 +47,7 @@ impl Officers {
             officers.change(grant(payer_principal(payer), Role::Teller, Scope::default())).await;
         }
         if let Err(reason) = officers.send_as("sun", &Request::Close).await {
-            officers.client.context.trace.fail(&format!("grants are not put in force: {reason}"));
+            officers.client.context.trace.fail(&format!("failed to enforce grants: {reason}"));
         }
         officers
     }
@@ -92,11 +92,11 @@ impl Officers {
         let Ok(AccessReply::Proposals(proposals)) = self.send_as("wu", &Request::Proposals).await else { return };
         let proposal = proposals.into_iter().map(|view| view.proposal).find(|candidate| Some(candidate.id) == id);
         let Some(proposal) = proposal else {
-            return self.client.context.trace.fail(&format!("a role is neither given nor proposed: {pending_message}"));
+            return self.client.context.trace.fail(&format!("the role change was neither applied nor proposed: {pending_message}"));
         };
         let approval = Request::Release { id: proposal.id, hash: proposal.hash() };
         if let Err(reason) = self.send_as("wu", &approval).await {
-            self.client.context.trace.fail(&format!("proposal {} is not released: {reason}", proposal.id));
+            self.client.context.trace.fail(&format!("failed to approve proposal {}: {reason}", proposal.id));
         }
     }
 

@@ -71,14 +71,14 @@ struct PayrollChannel {
 
 impl PayrollChannel {
     fn call(&self, request: PayrollRequest) -> Result<PayrollResponse, LedgerError> {
-        let interrupted = || LedgerError::Other("the line was cut".to_owned());
+        let interrupted = || LedgerError::Other("file execution was interrupted".to_owned());
         self.requests.send(request).map_err(|_| interrupted())?;
         self.responses.recv().map_err(|_| interrupted())
     }
 }
 
 fn unexpected<T>() -> Result<T, LedgerError> {
-    Err(LedgerError::Other("the answer is to another question".to_owned()))
+    Err(LedgerError::Other("the response does not match the request".to_owned()))
 }
 
 impl PaymentLedger for PayrollChannel {
@@ -144,7 +144,7 @@ impl Drop for OutcomesFile {
 fn execute_file(channel_end: &PayrollChannel, text: &str, entry: &BatchEntry, outcomes: &Path) -> Result<RunResult, RunError> {
     let rules = Rules::default();
     let duplicates = check(open(text.as_bytes(), &rules)?.as_mut(), &mut |_| {})?.duplicates;
-    let today = Day::from_number(first_day().get()).expect("the books begin on a day");
+    let today = Day::from_number(first_day().get()).expect("the first business date is a valid day");
     let job = FileRun { entry, rules: &rules, duplicates: &duplicates, today };
     let mut spool = Spool::open(outcomes)?;
     run(channel_end, &job, open(text.as_bytes(), &rules)?.as_mut(), &mut spool, &mut |_| {})
@@ -176,7 +176,7 @@ impl Payroll {
             let payer = if self.client.rng.chance(300_000) { super::BANK } else { self.client.random_customer() };
             let amount = self.client.rng.between(1, 300);
             writeln!(text, "{item},transfer,{},{},{amount}.0,CNY", payer.get(), payee.get())
-                .expect("a string takes it");
+                .expect("writing to a string cannot fail");
         }
         text
     }
@@ -186,7 +186,7 @@ impl Payroll {
         let rules = Rules::default();
         let checked =
             open(text.as_bytes(), &rules).and_then(|mut source| check(source.as_mut(), &mut |_| {}));
-        let checked = checked.expect("the file is as a bank would write it");
+        let checked = checked.expect("the generated file is valid");
         let file = BatchFile {
             key: FileIds::new("the town", message_id).key(),
             message_id: message_id.to_owned(),
@@ -205,7 +205,7 @@ impl Payroll {
         outcomes.delete();
         let resubmitted = self.run_to_completion(&file, &text, &outcomes).await;
         if first != resubmitted {
-            let message = format!("{message_id} came to {first:?}, and sent again to {resubmitted:?}");
+            let message = format!("{message_id} finished with {first:?}, but with {resubmitted:?} when resubmitted");
             self.client.context.trace.fail(&message);
         }
         let done = CompletedFile { key: file.key, items: file.items, progress: first };
@@ -217,7 +217,7 @@ impl Payroll {
         loop {
             let registered = self.registry(&BatchOrder::Enter(Box::new(file.clone()))).await;
             let Some(entry) = registered.entry else {
-                self.client.context.trace.fail(&format!("a file is not taken: {}", registered.outcome.status));
+                self.client.context.trace.fail(&format!("the payment file was not registered: {}", registered.outcome.status));
                 return std::future::pending().await;
             };
             match self.execute_file(text, *entry, &outcomes.0).await {
@@ -225,7 +225,7 @@ impl Payroll {
                     self.client.context.trace.cover("a payment file was done");
                     return finished.progress;
                 }
-                Some(finished) => self.client.context.trace.fail(&format!("a file ended as {finished:?}")),
+                Some(finished) => self.client.context.trace.fail(&format!("the payment file ended unexpectedly: {finished:?}")),
                 None => {
                     self.client.context.trace.cover("a payment file was cut off");
                     if self.client.rng.chance(500_000) {
@@ -301,7 +301,7 @@ impl Payroll {
                 async move { endpoint.gateway.submit_batch_command(message).await }
             })
             .await;
-        batches::reply(reply).expect("the registry answers in words of this release")
+        batches::reply(reply).expect("the registry's reply is valid for this release")
     }
 
     /// Submits one command of the file. Its transfers go into the history like any other client's; a
@@ -328,7 +328,7 @@ impl Payroll {
             Some(Outcome { timestamp: result.timestamp, status: status(result.status)? })
         };
         let responses: Option<ItemOutcomes> = results.iter().map(outcome).collect();
-        responses.expect("a cluster answers in words of this release")
+        responses.expect("the cluster returns only statuses known to this release")
     }
 
     /// Records the transfers in the history and returns their indices.

@@ -198,7 +198,7 @@ impl Trader {
         let statuses = reply.results.iter().map(|result| Some(replies::deposit(result)?.status));
         let statuses: Option<Vec<AgreementStatus>> = statuses.collect();
         if statuses.is_none() {
-            self.lender.client.context.trace.fail(&format!("an agreement is answered oddly: {reply:?}"));
+            self.lender.client.context.trace.fail(&format!("unexpected reply to an agreement command: {reply:?}"));
         }
         statuses.unwrap_or_default()
     }

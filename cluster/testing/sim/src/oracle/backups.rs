@@ -28,7 +28,7 @@ pub async fn take_and_check(endpoint: &ClientEndpoint, trace: &Trace) -> Result<
     let books = open_in_memory(gateway, &snapshot, Release::NEXT.behaviour).await?;
     trace.cover("a backup was opened");
     if !snapshot.faults.is_empty() {
-        trace.fail(&format!("a backup says that the books are wrong: {:?}", snapshot.faults));
+        trace.fail(&format!("the backup reports ledger errors: {:?}", snapshot.faults));
     }
     check_restored(books, trace);
     Ok(())
@@ -45,7 +45,7 @@ pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &Trace) {
         for _step in 0..STEPS_MAX {
             let Some((_, transfer)) = shards[source].due_after(0, 1).pop() else { break };
             if let Err(fault) = take_step(&mut shards, source, &transfer) {
-                return trace.fail(&format!("a restored backup: {fault}"));
+                return trace.fail(&format!("restored backup: {fault}"));
             }
         }
     }
@@ -58,13 +58,14 @@ pub fn check_restored(mut shards: Vec<ShardLedger>, trace: &Trace) {
             sum.1 += account.credits_posted.get();
         }
         for fault in books.shard().audit().faults {
-            trace.fail(&format!("a restored backup: {fault}"));
+            trace.fail(&format!("restored backup: {fault}"));
         }
     }
     for (account, (debits, credits)) in sums {
         if debits != credits {
             trace.fail(&format!(
-                "a restored backup: clearing account {account:?} was debited {debits} and credited {credits}"
+                "restored backup: clearing account {account:?} was debited {debits} and credited \
+                 {credits}"
             ));
         }
     }
@@ -89,7 +90,7 @@ fn take_step(shards: &mut [ShardLedger], source: usize, transfer: &CrossShardTra
     let result = records::unpack_results(&response).unwrap_or_default();
     let status = result.first().and_then(|result| Status::from_number(result.status));
     if !matches!(status, Some(Status::Created | Status::Exists)) {
-        return Err(format!("a leg cannot be ended: {status:?}"));
+        return Err(format!("cannot resolve a leg: {status:?}"));
     }
     apply(&mut shards[source], kind::ENDED, transfer.transfer.id.as_bytes()).map(|_| ())
 }

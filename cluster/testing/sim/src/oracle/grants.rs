@@ -41,10 +41,10 @@ impl GrantReader {
                 let rejection = parse_rejection(response);
                 self.rejected += u64::from(rejection.is_some());
                 if !may_pay && rejection.is_none() && response != WRONG_SHARD {
-                    self.violations.push(format!("{} paid, and had no role that reaches so far", self.caller));
+                    self.violations.push(format!("{} made a payment without a role that covers it", self.caller));
                 }
                 if let Some(rejection) = rejection.filter(|_| may_pay) {
-                    self.violations.push(format!("{} may pay, and was refused: {rejection}", self.caller));
+                    self.violations.push(format!("{} is authorised to pay but was rejected: {rejection}", self.caller));
                 }
             }
             _other => {}
@@ -75,7 +75,7 @@ pub fn check_revoked_payers(trace: &Trace, history: &History) {
             let Some((responded_ms, result)) = request.response else { continue };
             if responded_ms < revocation.until_ms {
                 trace.fail(&format!(
-                    "payer {} had lost his role and was answered {:?} to {}",
+                    "payer {} had no role but received {:?} for {}",
                     revocation.payer,
                     status_of(result),
                     request.transfer.id

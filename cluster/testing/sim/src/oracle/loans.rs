@@ -32,7 +32,7 @@ pub fn check_loans(trace: &Trace, history: &History, shards: &BTreeMap<u32, Repl
     for request in &history.loans {
         let fail = |message: &str| trace.fail(&format!("loan event {}: {message}", request.order.id));
         let Some(response) = request.outcome else {
-            fail("it was never answered");
+            fail("never received a response");
             continue;
         };
         let recorded = outcomes.get(&request.order.id).map_or(&[][..], Vec::as_slice);
@@ -41,12 +41,12 @@ pub fn check_loans(trace: &Trace, history: &History, shards: &BTreeMap<u32, Repl
             (LoanStatus::Created | LoanStatus::Exists, [once]) if once.timestamp == response.timestamp => {
                 trace.cover("a loan event was done");
             }
-            (LoanStatus::Created | LoanStatus::Exists, []) => fail("it was acknowledged and is lost"),
-            (LoanStatus::Created | LoanStatus::Exists, [_]) => fail("it was done under another stamp"),
-            (_, [_, _, ..]) => fail("it was done more than once"),
-            (_, [_]) => fail("it was refused and is done"),
+            (LoanStatus::Created | LoanStatus::Exists, []) => fail("acknowledged but lost"),
+            (LoanStatus::Created | LoanStatus::Exists, [_]) => fail("applied with a different timestamp"),
+            (_, [_, _, ..]) => fail("applied more than once"),
+            (_, [_]) => fail("rejected but applied"),
             (_, []) if recorded.contains(&response) => trace.cover("a loan event was refused"),
-            (_, []) => fail(&format!("its client heard {:?}, which no book has said", response.status)),
+            (_, []) => fail(&format!("the client received {:?}, which no ledger returned", response.status)),
         }
     }
     check_dates(trace, history);
@@ -71,12 +71,12 @@ fn decoded(trace: &Trace, shard: u32, applied: &[AppliedCommand], outcomes: &mut
                 if step.business_date < date
                     || (step.is_done && step.outcome.status == LoanStatus::Created && !advances)
                 {
-                    trace.fail(&format!("shard {shard}: a day was closed twice, or after a later one"));
+                    trace.fail(&format!("shard {shard}: a day was closed twice or out of order"));
                 }
                 date = step.business_date;
             }
             Some(_) => {}
-            None => trace.fail(&format!("shard {shard}: an answer about loans cannot be read")),
+            None => trace.fail(&format!("shard {shard}: cannot decode a loan response")),
         }
     }
 }
@@ -104,7 +104,7 @@ pub fn check_files(trace: &Trace, history: &History, trail: &Trail) {
             || progress.taken_sum.get() != amounts.iter().sum::<u128>()
             || progress.taken + progress.refused != file.items
         {
-            trace.fail(&format!("a file of {} items came to {progress:?}; {posted_count} were done", file.items));
+            trace.fail(&format!("a file of {} items reports {progress:?}, but {posted_count} transfers were posted", file.items));
         }
     }
 }

@@ -104,7 +104,7 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
             Some(Status::Created | Status::Exists) => pay(&mut balances, &payment.transfer),
             Some(rejected) if is_rule_violation(rejected) => trace.cover("a rule refused a payment"),
             Some(_rejected) => {}
-            None => trace.fail(&format!("payment {} was never answered", payment.transfer.id)),
+            None => trace.fail(&format!("payment {} never received a response", payment.transfer.id)),
         }
     }
     for claim in state.claims.values() {
@@ -125,7 +125,8 @@ pub async fn check_receivables(sim_cluster: &SimCluster, history: &History) {
             for (claim, assignment) in assignments.filter(|(_, item)| [item.from, item.to].contains(account)) {
                 trace.log(&format!("receivable {claim}: {assignment:?}"));
             }
-            trace.fail(&format!("money and claims part: {account} should have {paid:?} and have earned {min_gain} to {max_gain}, and has {actual:?}"));
+            trace.fail(&format!("balances and receivables diverge: {account} should have {paid:?} and have earned \
+                 {min_gain} to {max_gain}, but has {actual:?}"));
         }
     }
     for request in &trade.claims {
@@ -174,7 +175,7 @@ async fn read_state(sim_cluster: &SimCluster, trade: &TradeHistory) -> Receivabl
             )
         });
         let Ok(Ok((balances, bank_accounts, claims))) = tokio::time::timeout(INSPECT_TIMEOUT, inspection).await else {
-            sim_cluster.trace.fail(&format!("shard {shard} lets nobody look into it"));
+            sim_cluster.trace.fail(&format!("cannot inspect shard {shard}"));
             continue;
         };
         state.balances.extend(balances);
@@ -199,7 +200,7 @@ fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &
     let mut paid = 0;
     for assignment in &claim.handovers {
         if assignment.is_under_way {
-            return Err("a payment never came to its end".to_owned());
+            return Err("a payment never completed".to_owned());
         }
         if assignment.has_failed {
             trace.cover("a payment for a claim was refused");
@@ -208,7 +209,7 @@ fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &
         let amount = assignment.amount.get();
         if assignment.how != How::Confirmed {
             let from = held.entry(assignment.from).or_default();
-            *from = from.checked_sub(amount).ok_or("somebody holds a part twice")?;
+            *from = from.checked_sub(amount).ok_or("a holder assigned more than it held")?;
         }
         if assignment.how == How::Paid {
             paid += amount;
@@ -242,17 +243,17 @@ fn replay_receivable(claim: &ReceivableView, balances: &mut PostedSums, trace: &
     }
     let outstanding: u128 = held.values().sum();
     if held != holdings {
-        return Err(format!("its history leads to {held:?}"));
+        return Err(format!("replaying its history gives {held:?}"));
     }
     if outstanding != claim.outstanding.get() || outstanding + paid != claim.amount.get() {
-        return Err("its parts do not add up to what was confirmed".to_owned());
+        return Err("its parts do not add up to the confirmed amount".to_owned());
     }
     Ok(())
 }
 
 /// Checks that an acknowledged command was applied and a rejected one was not.
 fn check_response(request: &SubmittedReceivableCommand, state: &ReceivableState) -> Result<(), &'static str> {
-    let response = request.status.ok_or("an order was never answered")?;
+    let response = request.status.ok_or("a command never received a response")?;
     let is_successful =
         matches!(response, AgreementStatus::Receivable(ReceivableStatus::Created | ReceivableStatus::Exists));
     let claim = state.claims.get(&request.order.receivable_id);
@@ -265,8 +266,8 @@ fn check_response(request: &SubmittedReceivableCommand, state: &ReceivableState)
         ReceivableAction::Settle { .. } => return Ok(()),
     };
     match (is_successful, is_applied) {
-        (true, false) => Err("an order was acknowledged, and is not done"),
-        (false, true) => Err("an order was refused, and is done"),
+        (true, false) => Err("a command was acknowledged but not applied"),
+        (false, true) => Err("a command was rejected but applied"),
         (true, true) | (false, false) => Ok(()),
     }
 }
@@ -385,7 +386,7 @@ impl RuleReader<'_> {
             || exceeds(rule.total_max, spent.sum)
             || rule.payments_max.is_some_and(|limit| spent.payments > limit);
         if violates_rule {
-            return Err(format!("a payment has passed a rule that forbids it: {transfer:?} under {rule:?}"));
+            return Err(format!("a payment violated its spending rule: {transfer:?} under {rule:?}"));
         }
         Ok(())
     }

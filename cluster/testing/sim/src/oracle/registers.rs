@@ -95,7 +95,7 @@ pub fn check_registers(trace: &Trace, history: &History) {
             trace.cover("a small history was found in order");
         } else {
             // Include the request and response times, so that the trace shows the violation.
-            trace.fail(&format!("no order of what was done with account {account:?} explains it: {operations:?}"));
+            trace.fail(&format!("the history of account {account:?} is not linearizable: {operations:?}"));
         }
     }
 }

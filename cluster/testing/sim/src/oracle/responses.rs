@@ -47,7 +47,7 @@ fn check_real_time_order(trace: &Trace, events: &[TrailEvent]) {
         let Some((requested_ms, responded_ms)) = event.window else { continue };
         if responded_ms < latest_request_ms {
             trace.fail(&format!(
-                "transfer {} was answered before one that is stamped earlier was asked for",
+                "transfer {} completed before a transfer with an earlier timestamp was requested",
                 event.transfers[0].id.get()
             ));
         }
@@ -130,7 +130,7 @@ fn check_shard(
         for ((outcome, expected), transfer) in outcomes.iter().zip(&event.expected).zip(&event.transfers) {
             if outcome.status != *expected {
                 trace.fail(&format!(
-                    "transfer {} at {}: the cluster says {expected}, the model {}",
+                    "transfer {} at {}: the cluster returned {expected}, the model returned {}",
                     transfer.id.get(),
                     outcome.timestamp.get(),
                     outcome.status
@@ -178,7 +178,7 @@ fn check_reads(sim_cluster: &SimCluster, states: &States, history: &History, sha
         for (number, read) in reads.iter().enumerate() {
             let Some(seen) = state_index(read.posted) else {
                 trace.fail(&format!(
-                    "a reading of account {account:?} saw what never was: {:?}",
+                    "a read of account {account:?} returned balances that never existed: {:?}",
                     read.posted
                 ));
                 continue;
@@ -189,10 +189,10 @@ fn check_reads(sim_cluster: &SimCluster, states: &States, history: &History, sha
                 .iter()
                 .any(|earlier| state_index(earlier.posted) > Some(seen) && earlier.responded_ms < read.requested_ms);
             if too_old || is_non_monotonic {
-                trace.fail(&format!("a reading of account {account:?} was stale"));
+                trace.fail(&format!("a read of account {account:?} was stale"));
             }
             if too_new {
-                trace.fail(&format!("a reading of account {account:?} saw the future"));
+                trace.fail(&format!("a read of account {account:?} returned a future state"));
             }
         }
     }

@@ -53,7 +53,7 @@ impl LogRecorder {
         for (index, (_, entry_batch)) in logs.get(&shard).into_iter().flatten() {
             if let Err(fault) = apply(&mut book, entry_batch, &mut commands, &mut grants) {
                 self.trace
-                    .fail(&format!("shard {shard}: a second book does not take entry {index}: {fault}"));
+                    .fail(&format!("shard {shard}: the shadow book failed to apply entry {index}: {fault}"));
                 break;
             }
             let shard_book = book.shard();
@@ -61,7 +61,8 @@ impl LogRecorder {
                 compared += 1;
                 if seen != (shard_book.digest(), shard_book.book().clock().get()) {
                     self.trace.fail(&format!(
-                        "shard {shard} after entry {index}: the replicas are not what their log comes to"
+                        "shard {shard} after entry {index}: the replicas differ from a replay of \
+                         their log"
                     ));
                     break;
                 }
@@ -74,7 +75,7 @@ impl LogRecorder {
             self.trace.cover("a shard refused what its log's grants forbid");
         }
         if compared == 0 && !commands.is_empty() {
-            self.trace.fail(&format!("shard {shard}: no replica stands where its log leads"));
+            self.trace.fail(&format!("shard {shard}: no inspected replica is at a position reached by replaying its log"));
         }
         for _pulse in commands.iter().filter(|command| command.kind == kind::PULSE) {
             self.trace.cover("a pulse let time pass");
@@ -99,7 +100,7 @@ impl LogRecorder {
                 if let Err(fault) =
                     apply(&mut book, entry_batch, &mut Vec::new(), &mut GrantReader::default())
                 {
-                    self.trace.fail(&format!("shard {shard}: its archived entry {index}: {fault}"));
+                    self.trace.fail(&format!("shard {shard}: archived entry {index}: {fault}"));
                     break;
                 }
             }
@@ -126,7 +127,7 @@ impl LogRecorder {
             has_released |= replayed.iter().any(|replayed| replayed.kind == split_command::kind::RELEASE);
         }
         if book.shard().applied().get() != applied {
-            self.trace.fail(&format!("shard {shard}: its parent was never what it began with"));
+            self.trace.fail(&format!("shard {shard}: its parent never reached the state from which it was copied"));
         }
         book.copied_for(shard)
     }
@@ -161,7 +162,7 @@ fn empty(shard: u32) -> ShardLedger {
         let store = shard_dir.store()?;
         Shard::restore(&store, Arc::new(shard_dir.journal()?)).map_err(std::io::Error::other)
     });
-    let shard_book = opened.expect("an empty disk in memory can be opened");
+    let shard_book = opened.expect("opening an empty in-memory disk succeeds");
     let books = ShardLedger::new(shard, shard_book, CrossShardTable::default(), None);
-    books.with_behaviour(INITIAL_BEHAVIOUR, Release::NEXT.behaviour).expect("it knows what there is")
+    books.with_behaviour(INITIAL_BEHAVIOUR, Release::NEXT.behaviour).expect("the release supports the initial behaviour version")
 }

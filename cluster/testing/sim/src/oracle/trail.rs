@@ -150,7 +150,7 @@ async fn records_of(
                 let existing = found.into_iter().filter_map(|(id, record)| Some(((shard, id), record?)));
                 records.extend(existing);
             }
-            Ok(Err(_)) | Err(_) => sim_cluster.trace.fail(&format!("shard {shard} lets nobody look into it")),
+            Ok(Err(_)) | Err(_) => sim_cluster.trace.fail(&format!("cannot inspect shard {shard}")),
         }
     }
     records
@@ -188,7 +188,7 @@ impl Tracer<'_> {
             };
             let results: Vec<(Timestamp, Status)> = requests.iter().filter_map(results).collect();
             if results.len() != requests.len() {
-                self.fail(&request.transfer, "it was never answered, or with a status that is none");
+                self.fail(&request.transfer, "no response, or an invalid status");
             } else if results.iter().all(|(_, status)| *status != Status::LinkedEventsCrossShards) {
                 self.trace_local(0, requests, first, &results, (0, u64::MAX));
             }
@@ -202,13 +202,13 @@ impl Tracer<'_> {
         for request in requests {
             let response = request.response.and_then(|(at, result)| Some((at, result, status_of(result)?)));
             let Some(response) = response else {
-                return self.fail(&request.transfer, "it was never answered, or with a status that is none");
+                return self.fail(&request.transfer, "no response, or an invalid status");
             };
             responses.push(response);
         }
         let routes: Vec<TransferRoute> = requests.iter().filter_map(|request| self.route(&request.transfer)).collect();
         if routes.len() != requests.len() {
-            return self.fail(&requests[0].transfer, "it has no shard");
+            return self.fail(&requests[0].transfer, "not routed to any shard");
         }
         let (responded_ms, result, status) = responses[0];
         let window = (requests[0].requested_ms, responded_ms);
@@ -217,7 +217,7 @@ impl Tracer<'_> {
             _ if requests.len() > 1 && spans_shards => {
                 self.run_trace.cover("a chain over several shards was refused");
                 if responses.iter().any(|(_, _, status)| *status != Status::LinkedEventsCrossShards) {
-                    self.fail(&requests[0].transfer, "a chain over several shards is not refused as such");
+                    self.fail(&requests[0].transfer, "a cross-shard chain was not rejected as such");
                 }
             }
             TransferRoute::Local(shard) => {
@@ -318,7 +318,7 @@ impl Tracer<'_> {
         };
         let Some(held) = record(self, source, requested.id).filter(Transfer::is_transfer) else {
             if leg_record.is_some() || matches!(client_status, Status::Created | Status::Exists) {
-                return self.fail(&requested, "it was posted, and nothing was reserved for it");
+                return self.fail(&requested, "posted without a reservation");
             }
             self.run_trace.cover("a transfer between shards was refused by the payer's");
             if client_status != Status::IdAlreadyFailed {
@@ -328,7 +328,7 @@ impl Tracer<'_> {
         };
         self.add(source, single_event(held.timestamp, hold, Status::Created, Some(window)));
         let Some(leg_record) = leg_record else {
-            return self.fail(&requested, "it was reserved, and never decided");
+            return self.fail(&requested, "reserved but never decided");
         };
         let leg = Transfer {
             id: step_id(requested.id, Step::Leg),
@@ -339,7 +339,7 @@ impl Tracer<'_> {
         if leg_record.is_transfer() {
             self.add(target, single_event(leg_record.timestamp, leg, Status::Created, Some(window)));
             if !matches!(client_status, Status::Created | Status::Exists) || client_timestamp != held.timestamp {
-                self.fail(&requested, &format!("it was posted, and its client heard {client_status}"));
+                self.fail(&requested, &format!("posted, but the client received {client_status}"));
             }
             self.trail.posted[index] = Some(held.timestamp);
         } else {
@@ -348,7 +348,7 @@ impl Tracer<'_> {
             let rejected = single_event(leg_record.timestamp, leg, rejection_status, None);
             self.add(target, TrailEvent { is_marker: true, ..rejected });
             if client_status != rejection_status && client_status != Status::IdAlreadyFailed {
-                self.fail(&requested, &format!("its payee's shard said {rejection_status}, and its client heard {client_status}"));
+                self.fail(&requested, &format!("the payee's shard returned {rejection_status}, but the client received {client_status}"));
             }
             self.run_trace.cover("a transfer between shards was refused by the payee's");
         }
@@ -383,10 +383,10 @@ impl Tracer<'_> {
         match (paid.filter(Transfer::is_transfer), arrived) {
             (Some(paid), Some(arrived)) if arrived.is_transfer() => {
                 if [paid.amount, arrived.amount] != [requested.amount; 2] {
-                    return self.fail(&requested, "the two sides did not settle alike");
+                    return self.fail(&requested, "the two sides settled differently");
                 }
                 if !matches!(client_status, Status::Created | Status::Exists) || client_timestamp != paid.timestamp {
-                    self.fail(&requested, &format!("it was posted, and its client heard {client_status}"));
+                    self.fail(&requested, &format!("posted, but the client received {client_status}"));
                 }
                 sent.posted = Some(paid.timestamp);
                 self.trail.posted[index] = sent.posted;
@@ -394,9 +394,9 @@ impl Tracer<'_> {
                 self.add(target, single_event(arrived.timestamp, incoming, Status::Created, Some(window)));
                 self.run_trace.cover("a transfer between shards was settled");
             }
-            (Some(_), _) => return self.fail(&requested, "the payer has paid, and the payee does not have it"),
+            (Some(_), _) => return self.fail(&requested, "the payer was debited, but the payee was not credited"),
             (None, Some(arrived)) if arrived.is_transfer() => {
-                return self.fail(&requested, "the payee has it, and the payer did not pay");
+                return self.fail(&requested, "the payee was credited, but the payer was not debited");
             }
             (None, Some(marker)) => {
                 let stored_status = u16::try_from(marker.user_data_32).ok().and_then(Status::from_number);
@@ -404,17 +404,18 @@ impl Tracer<'_> {
                 let rejected = single_event(marker.timestamp, incoming, rejection_status, None);
                 self.add(target, TrailEvent { is_marker: true, ..rejected });
                 if client_status != rejection_status && client_status != Status::IdAlreadyFailed {
-                    let message = format!("its payee's shard said {rejection_status}, and its client heard {client_status}");
+                    let message = format!("the payee's shard returned {rejection_status}, but the client received \
+                         {client_status}");
                     self.fail(&requested, &message);
                 }
                 if paid.is_none() {
-                    self.fail(&requested, "it was refused, and is still reserved");
+                    self.fail(&requested, "rejected but still reserved");
                 }
                 self.run_trace.cover("a transfer between shards was refused by the payee's");
             }
             (None, None) => {
                 if matches!(client_status, Status::Created | Status::Exists) {
-                    return self.fail(&requested, "it was posted, and there is no record of it");
+                    return self.fail(&requested, "acknowledged as posted, but no record exists");
                 }
                 self.run_trace.cover("a transfer between shards was refused by the payer's");
                 if client_status != Status::IdAlreadyFailed {
@@ -460,10 +461,10 @@ impl Tracer<'_> {
         match settle {
             Some(record) => {
                 if reserves && moved {
-                    return self.fail(requested, "what only reserves was settled by the cluster");
+                    return self.fail(requested, "a pending transfer was settled by the cluster");
                 }
                 if posts(&record) != moved || (moved && record.amount != requested.amount) {
-                    return self.fail(requested, "the two sides did not settle alike");
+                    return self.fail(requested, "the two sides settled differently");
                 }
                 let amount = if moved { record.amount } else { fen_book::Amount::ZERO };
                 let settle = resolution(moved, Step::Settle, requested.id, amount);
@@ -471,18 +472,18 @@ impl Tracer<'_> {
                 self.run_trace.cover("a transfer between shards was settled");
             }
             None if moved && !reserves => {
-                return self.fail(requested, "the payee has it, and the payer did not pay");
+                return self.fail(requested, "the payee was credited, but the payer was not debited");
             }
-            None if !moved && !expires => return self.fail(requested, "it was refused, and is still reserved"),
+            None if !moved && !expires => return self.fail(requested, "rejected but still reserved"),
             None => {}
         }
         match leg_end {
             None if moved && reserves => {
-                self.fail(requested, "a reservation between shards never ended at the payee");
+                self.fail(requested, "a cross-shard reservation was never resolved on the payee's shard");
             }
             None => {}
             Some(_) if !moved || !reserves => {
-                self.fail(requested, "a leg that reserved nothing has an end");
+                self.fail(requested, "a leg that reserved nothing has a resolution");
             }
             Some(record) => {
                 let resolver = self.resolved_by.get(&requested.id).map(|index| &self.history.transfers[*index]);
@@ -491,7 +492,7 @@ impl Tracer<'_> {
                 let amount = posted.map(|request| request.transfer.amount);
                 if posts(&record) != posted.is_some() || amount.is_some_and(|amount| amount != record.amount)
                 {
-                    self.fail(requested, "its reservation ended one way here and another way there");
+                    self.fail(requested, "the reservation was resolved differently on the two shards");
                 }
                 let requested_ms = resolver.map(|request| request.requested_ms);
                 let window = resolver.and_then(|request| Some((requested_ms?, request.response?.0)));

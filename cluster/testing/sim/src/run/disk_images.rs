@@ -92,7 +92,7 @@ impl SimRun {
             self.sim_cluster.stop(node, true).await;
             self.pending_restarts.remove(&node);
             self.update_client_endpoint(node);
-            self.sim_cluster.hosts[node].lost = Some("its disk is an older copy".to_owned());
+            self.sim_cluster.hosts[node].lost = Some("its disk is a stale copy".to_owned());
             let new_node = self.start_new_node().await;
             self.spawn_request(OperatorRequest::Replace(wire::ReplaceNodeRequest { lost: id, node: Some(new_node) }));
         } else if was_started_since {

@@ -22,7 +22,7 @@ impl SimRun {
         if self.has_target(fault) {
             self.trace.fault(&kind, &description);
         } else {
-            self.trace.log(&format!("{description} strikes nobody"));
+            self.trace.log(&format!("{description} has no target"));
         }
         match fault {
             PlannedFault::Kill { node, down_ms } => {

@@ -114,13 +114,13 @@ impl SimRun {
                 let trace = operator.context.trace.clone();
                 let result = tokio::select! {
                     biased;
-                    () = endpoint.disk_session.ended() => Err("the node is gone".to_owned()),
+                    () = endpoint.disk_session.ended() => Err("the node has stopped".to_owned()),
                     result = tokio::time::timeout(BACKUP_TIMEOUT, backups::take_and_check(&endpoint, &trace)) => {
-                        result.unwrap_or_else(|_elapsed| Err("it takes too long".to_owned()))
+                        result.unwrap_or_else(|_elapsed| Err("timed out".to_owned()))
                     }
                 };
                 if let Err(reason) = result {
-                    trace.log(&format!("there is no backup: {reason}"));
+                    trace.log(&format!("backup failed: {reason}"));
                 }
             }
         }));
@@ -175,7 +175,7 @@ impl SimRun {
         if restarts_empty {
             self.restart_with_empty_disk(node).await;
         }
-        self.sim_cluster.hosts[node].lost = Some("its disk is gone".to_owned());
+        self.sim_cluster.hosts[node].lost = Some("its disk is lost".to_owned());
         Some(OperatorRequest::Replace(wire::ReplaceNodeRequest {
             lost: id,
             node: Some(self.start_new_node().await),

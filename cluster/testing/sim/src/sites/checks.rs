@@ -95,7 +95,8 @@ impl TwoSiteRun {
                 match (sent.acked_ms, found.transfer.is_some()) {
                     (Some(acked_ms), false) if acked_ms <= self.recovery_point_ms => {
                         return Err(format!(
-                            "transfer {number} was answered at {acked_ms} ms and is lost, though promised until {}",
+                            "transfer {number} was acknowledged at {acked_ms} ms and is lost, \
+                             although data was guaranteed up to {} ms",
                             self.recovery_point_ms
                         ));
                     }
@@ -108,7 +109,7 @@ impl TwoSiteRun {
                         if !sent.is_unacknowledged && sent.rejected_ms.is_some_and(|at| at <= self.recovery_point_ms) =>
                     {
                         return Err(format!(
-                            "transfer {number} was refused at {:?} ms and is there",
+                            "transfer {number} was rejected at {:?} ms but exists",
                             sent.rejected_ms
                         ));
                     }
@@ -135,7 +136,7 @@ impl TwoSiteRun {
             }
             self.supervise().await;
         }
-        Err("nobody looks transfers up".to_owned())
+        Err("no node responded to the transfer lookup".to_owned())
     }
 
     /// Checks that the second site's ledger is consistent and that no payment is partially applied.
@@ -143,7 +144,7 @@ impl TwoSiteRun {
         let started = Instant::now();
         while !self.is_quiescent().await {
             if started.elapsed() > FAILOVER_TIMEOUT {
-                return Err("payments stay on their way between shards".to_owned());
+                return Err("cross-shard transfers are still in flight after the timeout".to_owned());
             }
             self.supervise().await;
         }
@@ -160,7 +161,7 @@ impl TwoSiteRun {
         let unresponsive_errors: Vec<String> = lost.map(|host| format!("node {} does not answer", host.id)).collect();
         let is_expected = |fault: &str| unresponsive_errors.iter().any(|unresponsive_errors| fault.contains(unresponsive_errors));
         if let Some(fault) = oracle::verify_errors(&verified).into_iter().find(|fault| !is_expected(fault)) {
-            return Err(format!("the second site's books: {fault}"));
+            return Err(format!("verification of the second site's ledger failed: {fault}"));
         }
         self.missing_payments().await
     }
@@ -172,7 +173,7 @@ impl TwoSiteRun {
         let mut restored = 0;
         for host in &mut self.sites[0].hosts {
             if let Some((image, _)) = host.image.take() {
-                self.trace.fault("OldDisk", &format!("the first site's node {}", host.id));
+                self.trace.fault("OldDisk", &format!("node {} of the first site", host.id));
                 host.disk = image;
                 restored += 1;
             }
@@ -196,7 +197,7 @@ impl TwoSiteRun {
             self.trace.cover("a site was not shut out by its archive");
             return Ok(());
         }
-        let fence = found.iter().find(|path| path.ends_with("fence")).ok_or("there is no fence")?;
+        let fence = found.iter().find(|path| path.ends_with("fence")).ok_or("the fence file is missing")?;
         copy_file(&self.copy, fence, &self.archive);
         let has_stale_disks = self.rng.chance(300_000);
         if has_stale_disks {
@@ -218,7 +219,7 @@ impl TwoSiteRun {
                 let packed = records::pack_transfers(first_payment.as_slice());
                 let pay = wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records: packed };
                 if Ledger::submit(&endpoint.gateway, Request::new(pay)).await.is_ok() {
-                    return Err(format!("node {} of the first site serves customers", index + 1));
+                    return Err(format!("node {} of the fenced first site still serves clients", index + 1));
                 }
                 let page = Cluster::list_lost(
                     &endpoint.gateway,
@@ -237,7 +238,7 @@ impl TwoSiteRun {
                     ));
                     let unlisted = missing_payments.difference(&listed).next().filter(|_| !has_stale_disks);
                     return match unlisted {
-                        Some(id) => Err(format!("transfer {} is lost, and on no list", id.get())),
+                        Some(id) => Err(format!("transfer {} is lost but not listed as lost", id.get())),
                         None => Ok(()),
                     };
                 }
@@ -245,6 +246,6 @@ impl TwoSiteRun {
             self.supervise().await;
         }
         // If most disks are stale copies, no node may be able to report the losses.
-        if has_stale_disks { Ok(()) } else { Err("the first site does not say what was lost".to_owned()) }
+        if has_stale_disks { Ok(()) } else { Err("the first site did not report its lost transfers".to_owned()) }
     }
 }

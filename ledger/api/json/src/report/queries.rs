@@ -195,7 +195,7 @@ macro_rules! reports {
             }
 
             /// Computes the results from a book.
-            #[allow(unused_variables, reason = "some reports are asked for with nothing")]
+            #[allow(unused_variables, reason = "some reports have no parameters")]
             pub fn answer(&self, book: &Book) -> ReportAnswers {
                 match self {
                     $(Self::$name($asked) => {
@@ -348,7 +348,7 @@ const BY_MODEL: MergeStrategy = MergeStrategy { join: by_model, is_home_shard_on
 /// propagating.
 const NEWEST: MergeStrategy = MergeStrategy { join: newest, is_home_shard_only: false };
 
-#[allow(clippy::unnecessary_wraps, reason = "others read what they join")]
+#[allow(clippy::unnecessary_wraps, reason = "shares a signature with merge functions that parse their input")]
 fn by_id(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
     let mut parts = parts.into_iter();
     let mut merged = parts.next().unwrap_or_default();
@@ -360,12 +360,12 @@ fn by_id(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
     Ok(merged)
 }
 
-#[allow(clippy::unnecessary_wraps, reason = "others read what they join")]
+#[allow(clippy::unnecessary_wraps, reason = "shares a signature with merge functions that parse their input")]
 fn concatenate(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
     Ok(parts.into_iter().flatten().flatten().map(Some).collect())
 }
 
-#[allow(clippy::needless_pass_by_value, reason = "others take what they join")]
+#[allow(clippy::needless_pass_by_value, reason = "shares a signature with merge functions that consume their input")]
 fn by_model(parts: ShardDocuments) -> serde_json::Result<Vec<Option<String>>> {
     let parts = parts.iter().flatten().flatten().map(|json| serde_json::from_str::<ModelReport>(json));
     models::join(parts.collect::<Result<Vec<_>, _>>()?)
@@ -517,7 +517,7 @@ mod tests {
         assert_eq!(
             Report::AccountReceivables(AccountId::new(5)).home(),
             None,
-            "other shards' customers owe him"
+            "its debtors may be on other shards"
         );
         assert_eq!(Report::AccountLoans(AccountId::new(5)).home(), Some(AccountId::new(5)));
     }

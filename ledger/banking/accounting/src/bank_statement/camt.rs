@@ -116,7 +116,7 @@ impl CamtStatement {
         let last_entry_day = || self.entries.iter().filter_map(|(on, ..)| *on).map(|on| on.day_at(utc_offset)).max();
         let last = last.or_else(last_entry_day);
         let mut statement = self.statement;
-        let missing_date = || "an entry without a day, in a statement without one".to_owned();
+        let missing_date = || "neither the entry nor its statement has a date".to_owned();
         for (on, reason, mut entry) in self.entries {
             entry.booked_on = on.map(|on| on.day_at(utc_offset)).or(last).ok_or_else(missing_date)?;
             for part in &mut entry.parts {
@@ -173,7 +173,7 @@ fn document(text: &str) -> Option<(usize, usize)> {
 pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, String> {
     let documents = documents(text);
     if documents.is_empty() {
-        return Err("this XML is no statement of an account: it has no element Document".to_owned());
+        return Err("this XML is not an account statement: it has no Document element".to_owned());
     }
     let mut statements = Vec::new();
     for document in documents {
@@ -303,7 +303,7 @@ fn handle_element(
         }
         ["Ntry", "AddtlNtryInf"] => item.text.push(text.to_owned()),
         ["Bal"] => {
-            let balance = item.signed().ok_or("a balance without an amount")?;
+            let balance = item.signed().ok_or("balance has no amount")?;
             match &item.code[..] {
                 "OPBD" | "PRCD" => current.opening = Some((item.on, balance)),
                 "CLBD" => {
@@ -314,7 +314,7 @@ fn handle_element(
             }
         }
         ["Ntry"] => {
-            let amount = item.signed().ok_or("an entry without an amount")?;
+            let amount = item.signed().ok_or("entry has no amount")?;
             let reason = (!item.code.is_empty() && item.code != "BOOK").then_some(NotBooked::Expected);
             let (references, text) = (std::mem::take(&mut item.references), item.text.join(" "));
             let parts = item.take_parts(amount);

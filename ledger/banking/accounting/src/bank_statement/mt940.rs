@@ -90,7 +90,7 @@ impl SwiftMessage {
         let day = statement.closing.or(statement.opening).map(|(day, _)| day);
         let day = day.or(entries.iter().find_map(|(_, (day, _))| *day));
         for (is_booked, (entry_day, entry)) in entries {
-            let booked_on = entry_day.or(day).ok_or("an entry without a day, in a statement without one")?;
+            let booked_on = entry_day.or(day).ok_or("neither the entry nor its statement has a date")?;
             let entry = BankEntry { booked_on, ..entry };
             match (is_interim, is_booked) {
                 (true, _) => statement.skipped.push((NotBooked::Interim, entry)),
@@ -151,7 +151,7 @@ pub(super) fn read(text: &str) -> Result<Vec<BankStatement>, String> {
         match (field.tag, &mut message) {
             ("940" | "942", _) => {}
             ("20", _) => statements.extend(finish(message.replace(SwiftMessage::default()))?),
-            (_, None) => return Err(format!("line {}: a statement begins with the field :20:", field.line)),
+            (_, None) => return Err(format!("line {}: a statement must start with field :20:", field.line)),
             (_, Some(message)) => {
                 message.handle_field(&field).map_err(|reason| format!("line {}: {reason}", field.line))?;
             }
@@ -201,7 +201,7 @@ fn balance(value: &str) -> Result<(Option<Currency>, Option<Day>, i128), String>
         ))
     };
     let (sign, currency, day, amount_text) =
-        parse().ok_or_else(|| format!("'{value}' is no balance like C260302EUR1234,56"))?;
+        parse().ok_or_else(|| format!("'{value}' is not a valid balance (example: C260302EUR1234,56)"))?;
     Ok((currency, day, sign * amount(amount_text, currency)?))
 }
 
@@ -225,7 +225,7 @@ fn entry(value: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), 
 }
 
 fn entry_line(line: &str, currency: Option<Currency>) -> Result<(bool, DatedEntry), String> {
-    let invalid = || format!("'{line}' is no entry like 2603020302D1000,00NTRFREFERENCE");
+    let invalid = || format!("'{line}' is not a valid entry (example: 2603020302D1000,00NTRFREFERENCE)");
     let value_date = line.get(..6).and_then(day);
     let rest = line.get(6..).ok_or_else(invalid)?;
     let booked = rest.get(..4).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_digit()));

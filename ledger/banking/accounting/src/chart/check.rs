@@ -79,7 +79,8 @@ impl Chart {
         for account in &self.accounts {
             for product in account.products.iter().filter(|id| !ledger_products.contains(&product_bits(**id))) {
                 let line = account.line;
-                unknown.push(format!("line {line}: the books have no product {product}: take it out, or put it in force by `fen product`"));
+                unknown.push(format!("line {line}: product {product} is not in the ledger: remove it, or register it with \
+                     `fen product`"));
             }
         }
         unknown
@@ -94,14 +95,16 @@ impl Chart {
             let ChartAccount { number, line, .. } = account;
             if let Some(other) = lines.insert((number, &account.branch), *line) {
                 errors.push(format!(
-                    "line {line}: account {number} stands on line {other} too: put them together, or state `branch`"
+                    "line {line}: account {number} is also defined on line {other}: merge them, or \
+                     specify `branch`"
                 ));
             }
             let first = *known.entry(number).or_insert(account);
             if (&first.name, first.kind) != (&account.name, account.kind) {
                 let (name, kind, other) = (&first.name, first.kind.name(), first.line);
                 errors.push(format!(
-                    "line {line}: account {number} is '{name}', {kind}, on line {other}: it has one name and one kind in all branches"
+                    "line {line}: account {number} is '{name}', {kind}, on line {other}: name and \
+                     kind must be the same in all branches"
                 ));
             }
             errors.extend(account_inconsistencies(account).map(|message| format!("line {line}: {message}")));
@@ -116,16 +119,16 @@ impl Chart {
     fn check_setting(&self, key: &str, number: &str, is_retained_earnings: bool) -> Option<String> {
         let Some((_, account)) = self.with_number(number).next() else {
             return Some(format!(
-                "{key}: there is no account '{number}': state the number of one of the accounts"
+                "{key}: account '{number}' does not exist: specify the number of an account in the chart"
             ));
         };
         let kind = account.kind;
         if is_retained_earnings && kind != AccountKind::Equity {
-            return Some(format!("{key}: account {number} is {}: name one of equity", kind.name()));
+            return Some(format!("{key}: account {number} is of kind {}: specify an equity account", kind.name()));
         }
         let has_code = !is_retained_earnings || self.with_number(number).any(|(_, account)| !account.codes.is_empty());
         (!has_code).then(|| {
-            format!("{key}: account {number} needs a code, by which the books know its account: add `codes = [...]`")
+            format!("{key}: account {number} needs a code that identifies its ledger account: add `codes = [...]`")
         })
     }
 }
@@ -139,15 +142,16 @@ fn account_inconsistencies(account: &ChartAccount) -> impl Iterator<Item = Strin
         let natural = AccountKind::for_role(*role);
         (natural.is_profit_and_loss() != kind.is_profit_and_loss()).then(|| {
             format!(
-                "role {} is {}, and account {number} is {}: give it another account",
+                "role {} is of kind {}, but account {number} is of kind {}: map the role to another \
+                 account",
                 role.name(),
                 natural.name(),
                 kind.name()
             )
         })
     });
-    let nameless = is_nameless.then(|| "an account has a number and a name".to_owned());
+    let nameless = is_nameless.then(|| "an account must have a number and a name".to_owned());
     let missing_roles = has_products_without_roles
-        .then(|| "products are stated without `roles`: say what of them stands here".to_owned());
+        .then(|| "products are specified without `roles`: list the roles that map to this account".to_owned());
     nameless.into_iter().chain(missing_roles).chain(kind_mismatches)
 }

@@ -89,7 +89,7 @@ impl Chart {
                     Some(id) => products.push(id),
                     None => {
                         errors
-                            .push(format!("line {line}: a product is no id: write it as its own file does"));
+                            .push(format!("line {line}: invalid product id: write it as in the product's own file"));
                     }
                 }
             }
@@ -127,7 +127,7 @@ impl Chart {
             *position = table.column(column).map_err(|error| single_error(error.to_string()))?;
         }
         if let Some((_, column)) = positions.iter().zip(COLUMNS).take(3).find(|(position, _)| position.is_none()) {
-            return Err(single_error(format!("there is no column '{column}': a chart has {}", COLUMNS.join(", "))));
+            return Err(single_error(format!("missing column '{column}': a chart has the columns {}", COLUMNS.join(", "))));
         }
         let (mut accounts, mut errors, mut settings) = (Vec::new(), Vec::new(), BTreeMap::new());
         while let Some(row) = table.next_row().map_err(|error| single_error(error.to_string()))? {
@@ -141,7 +141,7 @@ impl Chart {
         }
         let mut required = |key: &str| {
             settings.remove(key).unwrap_or_else(|| {
-                errors.push(format!("{key} is not stated: add the row {key},VALUE,{SETTING}"));
+                errors.push(format!("{key} is missing: add the row {key},VALUE,{SETTING}"));
                 String::new()
             })
         };
@@ -159,7 +159,7 @@ impl Chart {
         mut errors: Vec<String>,
     ) -> Result<Self, Vec<String>> {
         let Some(currency) = Currency::from_code(&folded(&header.currency).to_uppercase()) else {
-            errors.push(format!("currency: '{}' is no ISO 4217 code such as CNY", header.currency));
+            errors.push(format!("currency: '{}' is not an ISO 4217 code such as CNY", header.currency));
             return Err(errors);
         };
         let mut chart = Self {
@@ -174,7 +174,7 @@ impl Chart {
             overdrawn: BTreeMap::new(),
         };
         if !(1..=12).contains(&chart.year_begins) {
-            errors.push("year_begins: state the first month of the business year, from 1 to 12".to_owned());
+            errors.push("year_begins: specify the first month of the fiscal year, from 1 to 12".to_owned());
         }
         errors.append(&mut chart.build_index());
         errors.append(&mut chart.inconsistencies());
@@ -188,7 +188,7 @@ fn account(cells: [&str; COLUMNS.len()], line: usize, errors: &mut Vec<String>) 
     let [number, name, kind, branch, codes, roles_cell, products, overdrawn] = cells;
     let Some(kind) = AccountKind::ALL.into_iter().find(|known| same_name(known.name(), kind)) else {
         let kinds = AccountKind::ALL.map(AccountKind::name).join(", ");
-        errors.push(format!("line {line}: '{kind}' is no kind of account: write one of {kinds}"));
+        errors.push(format!("line {line}: '{kind}' is not an account kind: expected one of {kinds}"));
         return None;
     };
     let mut parse_ids = |text: &str, label: &str| {
@@ -196,14 +196,14 @@ fn account(cells: [&str; COLUMNS.len()], line: usize, errors: &mut Vec<String>) 
         let number = |token: &str| values::id(&plain_number(token).map_or(token.into(), |(digits, _)| digits));
         let ids: Option<Vec<u128>> = text.split_whitespace().map(number).collect();
         ids.unwrap_or_else(|| {
-            errors.push(format!("line {line}: '{text}' are no {label}: separate numbers by spaces"));
+            errors.push(format!("line {line}: '{text}' is not a list of {label}: separate numbers with spaces"));
             Vec::new()
         })
     };
     let (codes, products) = (parse_ids(codes, "codes"), parse_ids(products, "products"));
     let codes: Result<Vec<u16>, _> = codes.into_iter().map(u16::try_from).collect();
     let codes = codes.unwrap_or_else(|_| {
-        errors.push(format!("line {line}: a code is above {}", u16::MAX));
+        errors.push(format!("line {line}: a code exceeds {}", u16::MAX));
         Vec::new()
     });
     let roles = roles(roles_cell.split_whitespace(), line, errors);
@@ -222,7 +222,7 @@ fn roles<'a>(names: impl Iterator<Item = &'a str>, line: usize, errors: &mut Vec
         if roles.len() == before {
             let known = Role::ALL.iter().map(|role| role.name()).filter(|name| !name.starts_with(FUNDERS));
             let known = known.collect::<Vec<_>>().join(", ");
-            errors.push(format!("line {line}: '{name}' is no control role: these are {known}, {FUNDERS}"));
+            errors.push(format!("line {line}: '{name}' is not a control role: expected one of {known}, {FUNDERS}"));
         }
     }
     roles

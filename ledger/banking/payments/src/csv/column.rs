@@ -57,13 +57,14 @@ impl ColumnHints {
         let ambiguous = |index: &&usize| year_last_date(&cells[**index]).is_some_and(YearLastDate::is_ambiguous);
         let text = &cells[*DATE_FIELDS.iter().find(ambiguous)?];
         let cause = if self.has_both_orders {
-            "other days of the file have the day first, and others the month"
+            "some dates in the file have the day first, and others the month"
         } else {
-            "no other day of the file shows which comes first"
+            "no other date in the file shows which comes first"
         };
         let message = format!("'{}' may begin with the day or with the month: {cause}", excerpt(text));
         Some(FileError::of(Reason::DateInvalid, format!("line {line}"), message).help(
-            "nothing of it was done; state it in the rules: [csv] dates = \"dd/mm/yyyy\" or \"mm/dd/yyyy\"; or write days as 2026-03-02",
+            "no item was executed; set it in the rules: [csv] dates = \"dd/mm/yyyy\" or \
+             \"mm/dd/yyyy\"; or write dates as 2026-03-02",
         ))
     }
 
@@ -73,8 +74,9 @@ impl ColumnHints {
         let looks_rounded = |index: &usize| !self.is_exact[*index] && is_rounded(&cells[*index]) == Some(true);
         let number = &cells[NUMBER_FIELDS.into_iter().find(looks_rounded)?];
         let message = format!(
-            "'{}' is a number that a spreadsheet has rounded, which keeps {SPREADSHEET_DIGITS} digits: format the column as text there, and take \
-             the numbers from the first file again; one that really ends so is written as =\"{}\"",
+            "'{}' is a number that a spreadsheet has rounded to {SPREADSHEET_DIGITS} digits: format \
+             the column as text and copy the numbers from the original file again; if the number \
+             really ends in zeros, write it as =\"{}\"",
             excerpt(number),
             excerpt(number)
         );
@@ -113,7 +115,7 @@ mod tests {
         column.observe(&rounded);
         assert!(column.rounded_number_error(&rounded).unwrap().message.contains("'6222020200012340000' is a number"));
         assert!(column.rounded_number_error(&row("=\"6222020200012340000\"", "")).is_none());
-        assert!(column.rounded_number_error(&row("100000000000000", "")).is_none(), "15 digits are kept");
+        assert!(column.rounded_number_error(&row("100000000000000", "")).is_none(), "spreadsheets preserve 15 digits");
         column.observe(&row("6222020200012345678", ""));
         assert!(column.rounded_number_error(&rounded).is_none());
     }

@@ -98,7 +98,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
     pub fn open(file: R, rules: &'a Rules) -> Result<Self, FileError> {
         let mut xml = Xml::new(file);
         if xml.next()? != Token::Open {
-            return Err(xml.format_error("there is no message in the file"));
+            return Err(xml.format_error("the file contains no message"));
         }
         let (prefix, local) =
             xml.name().split_once(':').map_or(("", xml.name()), |(prefix, local)| (prefix, local));
@@ -113,7 +113,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             Some("pain.008.001.10") => Format::DirectDebit(10),
             Some(_) | None => {
                 let message = namespace.strip_prefix(NAMESPACE).unwrap_or(namespace);
-                return Err(xml.format_error(format!("the message is '{}'", excerpt(message))).help(
+                return Err(xml.format_error(format!("unsupported message type '{}'", excerpt(message))).help(
                     "send pain.001.001.03, .09 or .11 (credit transfers), or pain.008.001.02, .08 or .10 (direct debits)",
                 ));
             }
@@ -176,11 +176,11 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         error
     }
 
-    #[allow(clippy::wildcard_enum_match_arm, reason = "each step reads its own tags and leaves the rest")]
+    #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
     fn on_open(&mut self) -> Result<Option<FileElement>, FileError> {
         let schema_version = self.schema_version();
         let level =
-            self.levels.last_mut().ok_or_else(|| FileError::format("", "there is a second message"))?;
+            self.levels.last_mut().ok_or_else(|| FileError::format("", "the file contains a second message"))?;
         let has_text = !matches!(level.content, ContentModel::Any) && !self.xml.text().trim().is_empty();
         let part = if matches!(level.content, ContentModel::Any) {
             level.open("", schema_version)
@@ -195,7 +195,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             part.tag = Tag::OwnName;
         }
         if has_text {
-            return Err(self.format_error("there is text between the elements"));
+            return Err(self.format_error("unexpected text between elements"));
         }
         let depth = self.levels.len();
         if depth < ITEM_DEPTH {
@@ -247,7 +247,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             }
             ContentModel::Sequence(_) | ContentModel::Choice(_) => {
                 if !self.xml.text().trim().is_empty() {
-                    return Err(self.format_error("there is text between the elements"));
+                    return Err(self.format_error("unexpected text between elements"));
                 }
                 return Ok(self.composite(level.tag));
             }
@@ -271,7 +271,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         self.xml.text().trim().to_owned()
     }
 
-    #[allow(clippy::wildcard_enum_match_arm, reason = "each step reads its own tags and leaves the rest")]
+    #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
     fn composite(&mut self, tag: Tag) -> Option<FileElement> {
         match tag {
             Tag::GroupHeader => self.header.take().map(FileElement::Header),
@@ -284,7 +284,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                 (item.declared_amount, item.amount) = (item.control_sum(), 0);
                 item.record_error(ItemError::new(
                     Reason::CurrencyNotAllowed,
-                    "an equivalent amount asks for an exchange, which is not done here",
+                    "an equivalent amount requires currency exchange, which is not supported here",
                 ));
                 None
             }
@@ -297,13 +297,13 @@ impl<'a, R: Read> InitiationFile<'a, R> {
         }
     }
 
-    #[allow(clippy::wildcard_enum_match_arm, reason = "each step reads its own tags and leaves the rest")]
+    #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
     fn leaf(&mut self, tag: Tag, text: &str) -> Result<(), FileError> {
         match tag {
             Tag::MessageId => text.clone_into(&mut self.header_mut().message_id),
             Tag::Created => {
                 if !is_date_time(text) {
-                    return Err(self.format_error(format!("'{}' is not an instant", excerpt(text))));
+                    return Err(self.format_error(format!("'{}' is not a valid date and time", excerpt(text))));
                 }
                 text.clone_into(&mut self.header_mut().created);
             }
@@ -311,7 +311,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             Tag::Count => {
                 let count: u64 = text
                     .parse()
-                    .map_err(|_| self.format_error(format!("'{}' is not a number of items", excerpt(text))))?;
+                    .map_err(|_| self.format_error(format!("'{}' is not a valid item count", excerpt(text))))?;
                 if self.is_in_block {
                     self.block.items = Some(count);
                 } else {
@@ -321,7 +321,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             Tag::Sum => {
                 let sum = Sum::parse(text).ok_or_else(|| {
                     self.format_error(format!("'{}' is not a sum", excerpt(text)))
-                        .help("write the sum of the amounts with a point, such as 20500.50")
+                        .help("write the sum of the amounts with a decimal point, such as 20500.50")
                 })?;
                 if self.is_in_block { self.block.sum = Some(sum) } else { self.header_mut().sum = Some(sum) }
             }
@@ -349,14 +349,14 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             (Format::CreditTransfer(_), "TRF" | "TRA") | (Format::DirectDebit(_), "DD") => {}
             (Format::CreditTransfer(_), "CHK") => {
                 self.block_defaults.error =
-                    Some(ItemError::new(Reason::OperationInvalid, "cheques are not paid from files"));
+                    Some(ItemError::new(Reason::OperationInvalid, "cheques are not supported in payment files"));
             }
-            _ => return Err(self.format_error(format!("'{}' is not a payment method of this message", excerpt(text)))),
+            _ => return Err(self.format_error(format!("'{}' is not a valid payment method for this message type", excerpt(text)))),
         }
         Ok(())
     }
 
-    #[allow(clippy::wildcard_enum_match_arm, reason = "each step reads its own tags and leaves the rest")]
+    #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
     fn item_leaf(&mut self, tag: Tag, text: &str) {
         match tag {
             Tag::Iban => {
@@ -367,7 +367,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                 let id = self.rules.id(text).ok_or_else(|| {
                     ItemError::new(
                         Reason::AccountIncorrect,
-                        format!("'{}' is not an account's id", excerpt(text)),
+                        format!("'{}' is not a valid account id", excerpt(text)),
                     )
                 });
                 let name = if values::id(text).is_some() { "" } else { text };
@@ -378,7 +378,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
                 // Community instruments such as CORE are not products, so the error is reported only for a
                 // loan that needs a product.
                 let product = self.rules.id(text).ok_or_else(|| {
-                    ItemError::new(Reason::Narrative, format!("'{}' is not a product's id", excerpt(text)))
+                    ItemError::new(Reason::Narrative, format!("'{}' is not a valid product id", excerpt(text)))
                 });
                 match &mut self.draft {
                     Some(draft) => draft.product = Some(product),
@@ -459,7 +459,7 @@ impl<'a, R: Read> InitiationFile<'a, R> {
             texts.reference.clear();
         }
         item.texts = Some(Box::new(texts)).filter(|texts| **texts != Texts::default());
-        let missing = || Err(ItemError::new(Reason::AccountIncorrect, "no account is named"));
+        let missing = || Err(ItemError::new(Reason::AccountIncorrect, "no account is specified"));
         let item_account = account.unwrap_or_else(missing);
         let block_account = self.block_defaults.account.clone().unwrap_or_else(missing);
         let (debit, credit) = match self.format {
@@ -524,7 +524,7 @@ impl<'a, R: Read> InitiationFile<'a, Fragment<R>> {
 }
 
 impl ItemDraft {
-    #[allow(clippy::wildcard_enum_match_arm, reason = "each step reads its own tags and leaves the rest")]
+    #[allow(clippy::wildcard_enum_match_arm, reason = "each step handles its own tags and ignores the rest")]
     fn leaf(&mut self, tag: Tag, text: &str, rules: &Rules) {
         match tag {
             Tag::InstructionId => text.clone_into(&mut self.item.instruction_id),

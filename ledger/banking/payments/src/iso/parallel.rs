@@ -194,7 +194,7 @@ impl<'a, R: Read + 'a> ParallelParser<'a, R> {
         let parsed: Vec<ParsedChunk> = std::thread::scope(|scope| {
             let chunks = self.pending_chunks.iter().take(self.parallelism);
             let handles: Vec<_> = chunks.map(|chunk| scope.spawn(|| read(chunk))).collect();
-            handles.into_iter().map(|reader| reader.join().expect("a reader does not panic")).collect()
+            handles.into_iter().map(|reader| reader.join().expect("a parser thread panicked")).collect()
         });
         let mut is_as_expected = true;
         for (index, ParsedChunk { records, end }) in parsed.into_iter().enumerate() {

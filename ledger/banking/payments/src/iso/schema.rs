@@ -390,7 +390,7 @@ impl ElementLevel {
         match self.content {
             Any | Text(_) => Ok(()),
             Choice(_) if self.count > 0 => Ok(()),
-            Choice(_) => Err("nothing was chosen".to_owned()),
+            Choice(_) => Err("a required choice element is missing".to_owned()),
             Sequence(parts) => {
                 let missing = parts.iter().enumerate().skip(self.next).find(|(index, part)| {
                     let occurrences = if *index == self.next { self.count } else { 0 };

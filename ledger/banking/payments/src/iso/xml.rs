@@ -122,7 +122,7 @@ impl<R: Read> Xml<R> {
     ///
     /// # Errors
     /// Returns an error if the XML is malformed or exceeds a limit.
-    #[allow(clippy::should_implement_trait, reason = "a document that cannot be read on ends with a fault")]
+    #[allow(clippy::should_implement_trait, reason = "an unreadable document ends with an error, not with None")]
     pub fn next(&mut self) -> Result<Token, FileError> {
         self.text.clear();
         loop {
@@ -191,14 +191,14 @@ impl EventState<'_> {
             }
             Event::Comment(_) => {}
             Event::DocType(_) => {
-                return Err("a document type (DOCTYPE) is refused: messages have none".into());
+                return Err("document type declarations (DOCTYPE) are not allowed in messages".into());
             }
-            Event::PI(_) => return Err("a processing instruction is refused: messages have none".into()),
-            Event::Empty(_) => return Err("an empty element was not opened and closed".into()),
+            Event::PI(_) => return Err("processing instructions are not allowed in messages".into()),
+            Event::Empty(_) => return Err("an empty element was not expanded into start and end tags".into()),
             Event::Eof => {
                 *self.has_ended = true;
                 if *self.depth > 0 {
-                    return Err("the file ends in the middle of an element: it was cut off".into());
+                    return Err("the file is truncated: it ends in the middle of an element".into());
                 }
                 return Ok(Some(Token::End));
             }
@@ -208,7 +208,7 @@ impl EventState<'_> {
 
     fn open(&mut self, start: &BytesStart<'_>) -> Result<(), String> {
         if *self.depth == 0 && std::mem::replace(self.has_root, true) {
-            return Err("there is a second root element".into());
+            return Err("the document has more than one root element".into());
         }
         *self.depth += 1;
         if *self.depth > DEPTH_MAX {
@@ -232,13 +232,13 @@ impl EventState<'_> {
 
     fn push(&mut self, text: &str) -> Result<(), String> {
         if let Some(character) = text.chars().find(|character| !is_xml_char(*character)) {
-            return Err(format!("the character {} is none of XML's", character.escape_default()));
+            return Err(format!("character {} is not allowed in XML", character.escape_default()));
         }
         if *self.depth == 0 && !text.trim_matches(['\u{feff}', ' ', '\n', '\r', '\t']).is_empty() {
-            return Err("not XML: there is text outside of any element".into());
+            return Err("not XML: text outside the root element".into());
         }
         if self.text.len() + text.len() > TOKEN_BYTES_MAX {
-            return Err(format!("a text is longer than {TOKEN_BYTES_MAX} bytes"));
+            return Err(format!("text is longer than {TOKEN_BYTES_MAX} bytes"));
         }
         self.text.push_str(text);
         Ok(())
@@ -254,7 +254,7 @@ fn predefined(name: &str) -> Result<char, String> {
         "apos" => '\'',
         _ => {
             return Err(format!(
-                "the entity &{}; is not known: only XML's own five are",
+                "unknown entity &{};: only the five predefined XML entities are supported",
                 crate::values::excerpt(name)
             ));
         }

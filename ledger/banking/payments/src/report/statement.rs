@@ -245,7 +245,7 @@ fn for_each_entry<E>(
 
 fn balances<E>(reported: Option<Balances>) -> Result<Balances, StatementError<E>> {
     reported.ok_or_else(|| {
-        StatementError::Corrupt("the piece of history that tells the balance is damaged".to_owned())
+        StatementError::Corrupt("the history chunk that holds the balance is corrupt".to_owned())
     })
 }
 

@@ -92,7 +92,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
             }
             let operation = self.planner.loan_command(item, *id, DUE);
             let outcomes = self.books.send(Vec::new(), ItemCommands::Orders(vec![operation]))?()?;
-            let outcome = outcomes.first().expect("every event of a command has its answer");
+            let outcome = outcomes.first().expect("a reply has one result per event");
             let status = outcome.status;
             if status == ItemStatus::Loan(LoanStatus::AmountMustNotBeZero.number()) {
                 let paid_in_full = ItemStatus::Loan(LoanStatus::Created.number());
@@ -177,7 +177,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         }
         let operation = self.planner.loan_command(&sent_item.item, id, amount);
         let outcomes = self.books.send(Vec::new(), ItemCommands::Orders(vec![operation]))?()?;
-        let outcome = outcomes.first().expect("every event of a command has its answer");
+        let outcome = outcomes.first().expect("a reply has one result per event");
         let status = outcome.status;
         Ok(if status.iso_status() == IsoStatus::Settled {
             Attempt::Collected(amount, outcome.timestamp)

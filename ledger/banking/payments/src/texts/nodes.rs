@@ -47,7 +47,7 @@ pub(crate) fn replicate(
         let mut content = Vec::with_capacity(CHUNK_BYTES);
         bytes.by_ref().take(CHUNK_BYTES as u64).read_to_end(&mut content)?;
         if content.is_empty() {
-            return Err(io::Error::other("the texts of the file have become shorter"));
+            return Err(io::Error::other("the file's texts were truncated during upload"));
         }
         let next = offset + content.len() as u64;
         let has_loans = directory.join(HAS_LOANS).exists();

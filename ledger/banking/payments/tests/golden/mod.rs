@@ -32,7 +32,7 @@ const OPENS_AT: u64 = 1_772_442_000 * SECOND;
 
 const CREATED: &str = "2026-03-02T09:00:00Z";
 
-const WRONG_REPLY: &str = "a command is answered in its own kind";
+const WRONG_REPLY: &str = "the reply type must match the command type";
 
 /// A bare `Book` without a surrounding ledger.
 struct InMemoryBooks(RefCell<Book>);
@@ -156,7 +156,7 @@ fn assert_golden(name: &str, written: &[u8]) {
     }
     let expected = std::fs::read(&path).unwrap_or_default();
     let (expected, written) = (String::from_utf8_lossy(&expected), String::from_utf8_lossy(written));
-    assert_eq!(written, expected, "{name} is not as it was; FEN_BLESS=1 writes it anew");
+    assert_eq!(written, expected, "{name} differs from the golden file; run with FEN_BLESS=1 to regenerate it");
 }
 
 #[test]
@@ -284,7 +284,7 @@ fn started_day_is_registered_by_the_next_process() {
     }
     let book = bank.0.borrow();
     let paid = book.accounts().get(book.accounts().slot_of(AccountId::new(77)).unwrap()).credits_posted;
-    assert_eq!(paid, Amount::new(1_000), "once for each day");
+    assert_eq!(paid, Amount::new(1_000), "one payment per day");
 }
 
 fn balances(debits: u128, credits: u128) -> Balances {

@@ -55,10 +55,10 @@ impl RawRecord<'_> {
             !cell.is_closed || (is_multiline && !self.ends_cell(cell.end + 1))
         });
         if let Some(open) = open {
-            return Some((open.begin - 1, "begins with a quote and does not end with one"));
+            return Some((open.begin - 1, "has an opening quote but no closing quote"));
         }
         let with_rows = cells.iter().find(|cell| self.has_row(cell))?;
-        Some((with_rows.begin - 1, "has whole rows between its quotes"))
+        Some((with_rows.begin - 1, "contains complete rows between its quotes"))
     }
 
     /// Returns the quoted cells, split the same way as by the table reader.

@@ -189,7 +189,7 @@ fn envelope<'j>(fields: &'j [Field]) -> Result<CaseEnvelope<'j>, FieldError> {
                 envelope.records =
                     records.map(|(index, json)| text(json, &field.element(index))).collect::<Result<_, _>>()?;
                 if envelope.records.len() > SHARED_MAX {
-                    return Err(field.error(format!("at most {SHARED_MAX} records are taken")));
+                    return Err(field.error(format!("at most {SHARED_MAX} records are accepted")));
                 }
             }
             _ => return Err(unknown_field(&field, &FIELDS)),
@@ -209,7 +209,7 @@ fn apply_shared_records(
     }
     let path = Path::Root.field("shared");
     let Some(customer) = envelope.customer.as_deref().or(envelope.id.as_deref()) else {
-        return Err(path.error("needs the customer, whom signed records name"));
+        return Err(path.error("requires the customer that the signed records refer to"));
     };
     let now = (context.decided_at)(envelope.id.as_deref());
     let verification = (context.policy.sources.as_slice(), customer, now);
@@ -226,7 +226,7 @@ fn parse_external_id(value: &Json, field: &Path) -> Result<String, FieldError> {
         Json::Text(text) if !text.is_empty() => Ok(text.to_string()),
         Json::Number(digits) => Ok((*digits).to_owned()),
         Json::Text(_) | Json::Null | Json::Boolean(_) | Json::List(_) | Json::Object(_) => {
-            Err(field.error("must be a text that is not empty, or a number"))
+            Err(field.error("must be a non-empty string or a number"))
         }
     }
 }
@@ -237,6 +237,6 @@ fn parse_amount(value: &Json, field: &Path) -> Result<Money, FieldError> {
     if is_valid {
         Ok(amount)
     } else {
-        Err(field.error("must be more than 0, and an amount that can be lent"))
+        Err(field.error("must be greater than 0 and within the maximum loan principal"))
     }
 }

@@ -34,7 +34,7 @@ pub struct DecisionRecorder<'b> {
 
 /// The ledger's record of a decision, with the field names of `lookup_decisions`.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-#[allow(missing_docs, reason = "these are the names")]
+#[allow(missing_docs, reason = "the fields match those of `lookup_decisions`")]
 pub struct StoredDecision {
     pub timestamp: u64,
     pub decided_on: Option<String>,
@@ -150,7 +150,7 @@ impl DecisionRecorder<'_> {
         self.product?;
         let required = [
             ("account", case.account.is_some(), "is missing: the borrower's account"),
-            ("amount", case.amount.is_some(), "is missing: how much is paid out"),
+            ("amount", case.amount.is_some(), "is missing: the amount to disburse"),
         ];
         required.into_iter().find(|(_, is_given, _)| !is_given).map(|(field, _, message)| (field, message))
     }
@@ -218,7 +218,7 @@ impl DecisionRecorder<'_> {
     fn execute_single(&self, command: &AgreementCommand) -> Result<AgreementStatus, OrderError> {
         let reply = self.connection.execute(Body::Agreements(command.encode()))?;
         let Reply::Agreements(outcomes) = reply else {
-            return Err(OrderError::InvalidResponse("it is one to another command".to_owned()));
+            return Err(OrderError::InvalidResponse("it belongs to a different command".to_owned()));
         };
         let status = outcomes.first().map(|outcome| outcome.status);
         status.ok_or_else(|| OrderError::InvalidResponse("it has no status".to_owned()))
@@ -297,7 +297,7 @@ impl StoredDecision {
 
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+    #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
     use super::*;
     use crate::credit::DecisionService;

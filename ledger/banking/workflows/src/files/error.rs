@@ -30,7 +30,7 @@ pub enum FilesError {
     #[error(transparent)]
     Stopped(#[from] RunError),
     /// The report could not be written.
-    #[error("the answer cannot be written: {0}")]
+    #[error("cannot write the report: {0}")]
     Write(std::io::Error),
 }
 

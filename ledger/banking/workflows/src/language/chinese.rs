@@ -49,7 +49,7 @@ pub(super) const TERMS: &[(&str, &str)] = &[
     ("swept", "资金归集"),
     ("rest under a spending rule", "专项资金余款"),
     ("earned on a receivable", "应收款收益"),
-    ("close of a year", "年终结转"),
+    ("year-end close", "年终结转"),
     ("revaluation", "汇兑重估"),
     ("exchange", "兑换"),
     ("late entry", "补记"),

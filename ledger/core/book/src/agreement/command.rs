@@ -223,7 +223,7 @@ impl AgreementCommand {
     /// # Errors
     /// Returns an error message if the bytes are not an agreement command of this release.
     pub fn decode(body: &[u8]) -> Result<Self, String> {
-        Self::read(body).ok_or_else(|| format!("{} bytes are no agreement of this release", body.len()))
+        Self::read(body).ok_or_else(|| format!("cannot decode {} bytes as an agreement command of this release", body.len()))
     }
 
     fn read(body: &[u8]) -> Option<Self> {

@@ -8,7 +8,7 @@ use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
 use crate::receivables::status::ReceivableStatus;
 
-const DECODE_INVARIANT: &str = "the log takes agreements that decode";
+const DECODE_INVARIANT: &str = "the log accepts only decodable agreement commands";
 
 impl Book {
     /// Applies an agreement command from the log.

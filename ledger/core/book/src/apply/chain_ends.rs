@@ -42,7 +42,7 @@ impl Book {
             run::<TransferBatch>(self, &transfers, Timestamp::new(previous_timestamp.get().saturating_add(count)), prefetch);
         let failed = CreateTransferStatus::LinkedEventFailed;
         let decisive = outcomes.iter().find(|result| result.status != failed);
-        let outcome = *decisive.expect("a chain has a member that was created, or one that broke it");
+        let outcome = *decisive.expect("a chain has a transfer that was created or that caused it to fail");
         if outcome.status.burns_id() && outcomes.first() != Some(&outcome) {
             // Whichever transfer was rejected, the client sees the failure under the first id, so burn that
             // id.

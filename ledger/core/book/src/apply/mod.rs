@@ -33,10 +33,10 @@ impl Book {
     /// Panics if the log violates its contract: the timestamp does not exceed the previous one, or there are
     /// more than [`EVENTS_MAX`](crate::EVENTS_MAX) events. Both are checked when commands enter the log.
     pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp, prefetch: &Prefetch) -> Reply {
-        let timestamp_count = u64::try_from(command.stamp_count()).expect("a command's stamps are counted in 64 bits");
-        let now = Timestamp::new(timestamp.get().checked_sub(timestamp_count).expect("a stamp leaves room for its events"));
-        assert!(now >= self.clock, "stamps rise from command to command");
-        assert!(command.event_count() <= command.event_count_max(), "a command's events fit the log");
+        let timestamp_count = u64::try_from(command.stamp_count()).expect("a command's timestamp count fits in 64 bits");
+        let now = Timestamp::new(timestamp.get().checked_sub(timestamp_count).expect("a command's timestamp is at least its timestamp count"));
+        assert!(now >= self.clock, "timestamps increase from command to command");
+        assert!(command.event_count() <= command.event_count_max(), "a command's event count is within the log's limit");
         self.ended_pendings.clear();
         self.day_end_item = None;
         #[cfg(feature = "planted")]
@@ -95,7 +95,7 @@ impl Book {
 
     /// Applies a command to the payment file registry.
     fn apply_batch(&mut self, body: &[u8], timestamp: Timestamp) -> BatchReply {
-        let command = BatchOrder::decode(body).expect("the log takes orders to the registry that decode");
+        let command = BatchOrder::decode(body).expect("the log accepts only registry commands that decode");
         let version = self.behaviour();
         let reply = self.batches.apply_with_behaviour(version, &command, timestamp);
         if reply.outcome.status == BatchStatus::Created {

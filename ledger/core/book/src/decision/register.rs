@@ -300,7 +300,7 @@ impl Decisions {
     /// # Errors
     /// Returns an error message if the bytes and the table are inconsistent.
     pub(crate) fn restore(bytes: &[u8], records: DecisionTable) -> Result<Self, String> {
-        Self::read(bytes, records).ok_or_else(|| "the decisions of the checkpoint make no sense".to_owned())
+        Self::read(bytes, records).ok_or_else(|| "the decisions in the checkpoint are corrupt or inconsistent".to_owned())
     }
 
     fn read(bytes: &[u8], records: DecisionTable) -> Option<Self> {

@@ -364,11 +364,11 @@ mod tests {
         let mut paid = two_months();
         paid.begin(day(70), 10_200);
         assert_eq!(paid.idle(10_150), 150);
-        assert_eq!(paid.idle(10_200), 200, "what comes back on the same day was never gone");
-        assert_eq!(paid.idle(13_000), 200, "what is paid in is no interest");
+        assert_eq!(paid.idle(10_200), 200, "an amount returned on the same day nets to zero");
+        assert_eq!(paid.idle(13_000), 200, "money paid in is not interest");
         assert_eq!(paid.idle(9_000), 0);
         paid.begin(day(71), 10_150);
-        assert_eq!(paid.idle(10_200), 150, "on another day it is money like any other");
+        assert_eq!(paid.idle(10_200), 150, "an amount returned on a later day is ordinary money");
     }
 
     #[test]
@@ -376,8 +376,8 @@ mod tests {
         let mut paid = PaidInterest::new(day(1), 10_000, 0);
         paid.begin(day(31), 10_000);
         paid.post(day(31), 9_600, 100);
-        assert_eq!(paid.idle(9_600), 100, "500 went before");
-        assert_eq!(paid.idle(9_590), 90, "a charge of 10 goes after");
+        assert_eq!(paid.idle(9_600), 100, "500 was withdrawn before the posting");
+        assert_eq!(paid.idle(9_590), 90, "a charge of 10 is taken after the posting");
     }
 
     #[test]
@@ -402,14 +402,14 @@ mod tests {
     fn reversed_payment_has_no_effect_after_the_reversal() {
         let mut paid = two_months();
         paid.begin(day(70), 10_200);
-        assert_eq!(paid.idle(9_900), 0, "300 went, 200 of them interest");
+        assert_eq!(paid.idle(9_900), 0, "300 was withdrawn, including 200 of interest");
         paid.begin(day(72), 9_900);
-        assert_eq!(paid.idle(9_850), 0, "of 50 more nothing was");
+        assert_eq!(paid.idle(9_850), 0, "a further 50 included no interest");
         paid.begin(day(75), 9_850);
         let reversals = TakenBack { paid_on: day(70), back_on: day(75), amount: -300 };
         let mut paid = paid.reverse(10_150, 7, reversals);
-        assert_eq!(paid.idle(10_150), 150, "as if only the 50 had gone");
-        assert_eq!(paid.idle(10_050), 50, "what goes on the same day takes interest first");
+        assert_eq!(paid.idle(10_150), 150, "as if only the 50 had been withdrawn");
+        assert_eq!(paid.idle(10_050), 50, "a withdrawal on the same day draws on interest first");
         let net_total: i128 = paid.movements(10_150).map(|movement| movement.amount).sum();
         assert_eq!(net_total, 9_950);
         paid.begin(day(80), 10_150);

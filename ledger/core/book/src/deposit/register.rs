@@ -592,7 +592,7 @@ impl Deposits {
         value_days: PackedTable,
     ) -> Result<Self, String> {
         Self::read(bytes, records, steps, value_days)
-            .ok_or_else(|| "the deposits of the checkpoint make no sense".to_owned())
+            .ok_or_else(|| "the deposits in the checkpoint are corrupt or inconsistent".to_owned())
     }
 
     fn read(bytes: &[u8], records: Records, steps: Steps, value_days: PackedTable) -> Option<Self> {

@@ -77,7 +77,7 @@ mod tests {
         assert!(cache.has(one, day(2)) && !cache.has(other, day(2)) && !cache.has(other, day(1)));
         for _ in 0..=u16::MAX {
             cache.invalidate_all();
-            assert!(!cache.has(one, day(2)), "a turn that comes again forgets the last time");
+            assert!(!cache.has(one, day(2)), "entries must not become valid again when the generation wraps");
         }
     }
 }

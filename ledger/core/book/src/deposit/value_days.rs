@@ -31,7 +31,7 @@ pub(crate) struct PackedDays {
     days: [u8; DAYS_BYTES_MAX],
 }
 
-const _: () = assert!(size_of::<PackedDays>() == 640, "a record has no gaps, and lies on whole cache lines");
+const _: () = assert!(size_of::<PackedDays>() == 640, "a record has no padding and fills whole cache lines");
 
 impl Default for PackedDays {
     fn default() -> Self {

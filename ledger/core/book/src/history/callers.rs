@@ -14,7 +14,7 @@ impl Book {
     /// Sets the caller of subsequent commands. Names longer than [`NAME_MAX`] bytes are truncated when they
     /// are appended to the log.
     pub fn asked_by(&mut self, name: &str) {
-        assert!(name.len() <= NAME_MAX, "the log takes in names that fit");
+        assert!(name.len() <= NAME_MAX, "the log only accepts names within the length limit");
         if self.callers.current != name {
             name.clone_into(&mut self.callers.current);
         }

@@ -23,7 +23,7 @@ use zerocopy::IntoBytes;
 
 impl Book {
     fn write_non_money(&mut self, non_money: &NonMoneyRecord) {
-        assert!(non_money.body.len() <= BODY_MAX, "a command of one event fits a non-money record");
+        assert!(non_money.body.len() <= BODY_MAX, "a single-event command fits in a non-money record");
         let timestamp = self.tail.last_transfer_stamp();
         for record in non_money.records(timestamp) {
             self.tail.reserve_record();

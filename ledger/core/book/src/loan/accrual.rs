@@ -136,15 +136,15 @@ pub(crate) fn provision(principal: Money, rate: Percent) -> Money {
         (u128::from(rate.numerator()), u128::from(rate.denominator()).saturating_mul(100));
     if let Some(hundredfold) = principal.to_amount().get().checked_mul(numerator) {
         let rounded = i128::try_from(hundredfold.div_ceil(denominator));
-        return Money::new(rounded.expect("a share of money is no more than the money"));
+        return Money::new(rounded.expect("a share of an amount does not exceed the amount"));
     }
     let share = exact(principal) * ratio(rate.numerator(), rate.denominator()) / integer(100);
-    Money::new(share.ceil().to_integer().to_i128().expect("a share of money is no more than the money"))
+    Money::new(share.ceil().to_integer().to_i128().expect("a share of an amount does not exceed the amount"))
 }
 
 /// Rounds an exact, non-negative share of an amount down to money.
 pub(crate) fn round_down(exact: &BigRational) -> Money {
-    Money::new(exact.floor().to_integer().to_i128().expect("a share of money is no more than the money"))
+    Money::new(exact.floor().to_integer().to_i128().expect("a share of an amount does not exceed the amount"))
 }
 
 /// Converts money to an exact rational.

@@ -62,11 +62,11 @@ impl Loans {
             let ProductSums { posted: mut sum, exposure, borrowers, listed, earning } =
                 sums.remove(id).unwrap_or_default();
             if exposure != shelf.exposure || listed != exposure || borrowers != shelf.borrowers {
-                errors.push(format!("product {id}: the exposure is not that of its loans"));
+                errors.push(format!("product {id}: exposure does not match its loans"));
             }
             let stored = &shelf.accruals;
             if (&earning.lines, earning.recognised_early) != (&stored.lines, stored.recognised_early) {
-                errors.push(format!("product {id}: what its loans earn unbilled is not in its sums"));
+                errors.push(format!("product {id}: unbilled interest of its loans does not match its totals"));
             }
             sum[Role::InterestAccrued] += stored.posted + stored.posted_for_moved_loans;
             sum[Role::InterestIncome] -= stored.posted + stored.posted_for_moved_loans;
@@ -75,7 +75,8 @@ impl Loans {
                 if sum[*role] != shelf.posted[*role] || control_balance != Some(sum[*role] + shelf.settled[*role]) {
                     let name = role.name();
                     errors.push(format!(
-                        "product {id}: loans come to {:?} in {name}, the control account holds {control_balance:?}",
+                        "product {id}: loans total {:?} in {name}, but the control account holds \
+                         {control_balance:?}",
                         sum[*role]
                     ));
                 }
@@ -172,10 +173,10 @@ impl Loans {
                 && outlook.compact == compact
         });
         if !is_consistent {
-            return Some(format!("loan {}: its events come to another position than is posted", loan.id));
+            return Some(format!("loan {}: posted position does not match its events", loan.id));
         }
         let accrual_matches = outlook.is_ok_and(|outlook| same_accrual(&outlook.unbilled, &unbilled, as_of));
-        let message = || format!("loan {}: its events earn otherwise than its product's sums say", loan.id);
+        let message = || format!("loan {}: interest accrued according to its events does not match its product's totals", loan.id);
         (!accrual_matches).then(message)
     }
 }

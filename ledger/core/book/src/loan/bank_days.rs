@@ -53,7 +53,7 @@ impl BankDays {
             if day <= *newest {
                 return;
             }
-            assert!(last_before >= *timestamp, "a later day begins at a later stamp");
+            assert!(last_before >= *timestamp, "a later day starts at a later timestamp");
         }
         self.starts.push((day, last_before));
     }
@@ -145,7 +145,7 @@ mod tests {
         let now = Timestamp::new(1_000);
         assert_eq!(days.close_of(day("2026-03-02"), now), Some(Timestamp::new(250)));
         assert_eq!(days.close_of(day("2026-03-03"), now), Some(Timestamp::new(400)));
-        assert_eq!(days.close_of(day("2026-03-05"), now), Some(Timestamp::new(400)), "rolled over in one go");
+        assert_eq!(days.close_of(day("2026-03-05"), now), Some(Timestamp::new(400)), "closed in a single day-end");
         assert_eq!(days.close_of(day("2026-03-06"), now), None, "today is open");
         assert_eq!(days.close_of(day("2026-03-01"), now), Some(Timestamp::new(100)), "before the first day");
         for (timestamp, on) in
@@ -153,11 +153,11 @@ mod tests {
         {
             assert_eq!(days.day_of(Timestamp::new(timestamp)).get(), day(on).number(), "{timestamp}");
         }
-        assert_eq!(days.day_of(Timestamp::new(100)).get(), 0, "by the calendar");
+        assert_eq!(days.day_of(Timestamp::new(100)).get(), 0, "calendar date");
         let mut late = BankDays::default();
         late.begin(day("1970-01-03"), Timestamp::new(9 * NANOSECONDS_PER_DAY));
         let before = Timestamp::new(8 * NANOSECONDS_PER_DAY);
-        assert_eq!(late.day_of(before).get(), 1, "the day before the first, whatever the calendar says");
+        assert_eq!(late.day_of(before).get(), 1, "the day before the first, regardless of the calendar");
         assert_eq!(late.close_of(day("1970-01-02"), now), Some(Timestamp::new(9 * NANOSECONDS_PER_DAY)));
     }
 
@@ -167,11 +167,11 @@ mod tests {
         let (midnight, noon) = (3 * NANOSECONDS_PER_DAY - 1, 7 * NANOSECONDS_PER_DAY / 2);
         let boundary = |days: &BankDays, text| days.start_boundary(day(text), Timestamp::new(noon)).get();
         assert_eq!(boundary(&days, "1970-01-04"), midnight);
-        assert_eq!(boundary(&days, "1970-01-03"), noon, "not the calendar's day");
+        assert_eq!(boundary(&days, "1970-01-03"), noon, "not the current calendar date");
         let (booked, before) = (Timestamp::new(midnight + 1), days.day_of(Timestamp::new(midnight + 1)));
         days.begin(day("1970-01-04"), Timestamp::new(midnight));
         assert_eq!(days.day_of(booked), before);
-        assert_eq!(boundary(&days, "1970-01-04"), noon, "only the first day begins so");
+        assert_eq!(boundary(&days, "1970-01-04"), noon, "only the first day starts at midnight");
     }
 
     #[test]

@@ -22,15 +22,15 @@ const KIND_DAY_END: u8 = 3;
 /// Timestamps reserved for a product: one per control account.
 const TIMESTAMPS_PER_PRODUCT: usize = 32;
 
-const _: () = assert!(super::control::ROLES <= TIMESTAMPS_PER_PRODUCT, "each control account has its stamp");
+const _: () = assert!(super::control::ROLES <= TIMESTAMPS_PER_PRODUCT, "each control account has its own timestamp");
 
 /// Timestamps reserved for a loan event: one per transfer that it can produce.
 pub const TIMESTAMPS_PER_EVENT: u64 = 32;
 
-const _: () = assert!(super::control::ROLES < 32, "an event has fewer transfers than it has stamps");
+const _: () = assert!(super::control::ROLES < 32, "an event has fewer transfers than timestamps");
 
 /// An invariant checked by `Command::decode` and by every caller that appends commands to the log.
-pub(crate) const DECODES: &str = "the log takes loan commands that decode";
+pub(crate) const DECODES: &str = "the log only accepts loan commands that decode";
 
 /// A command to the loan subsystem.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -298,7 +298,7 @@ pub(crate) fn legs_by_role(
     legs: &mut Vec<Leg>,
 ) {
     let external_amount = external.map_or(Money::ZERO, |(_, money)| money);
-    assert!((change.sum() + external_amount).is_zero(), "a loan's postings balance");
+    assert!((change.sum() + external_amount).is_zero(), "a loan's postings must balance");
     legs.clear();
     let sides = || {
         let of_role = |role: Role| (slots[usize::from(role.number())], change[role]);
@@ -327,7 +327,7 @@ mod tests {
         assert_eq!(principal >> 64, u128::from(u64::MAX));
         assert_eq!(control_account(7, Role::InterestReceivable).get(), principal + 1);
         assert_ne!(product_bits(u128::MAX - 1), product_bits(u128::MAX - 2));
-        assert_eq!(product_bits(u128::MAX - 1) >> 55, 1, "hashed ids keep apart from plain ones");
+        assert_eq!(product_bits(u128::MAX - 1) >> 55, 1, "hashed ids do not collide with plain ids");
         for (index, role) in Role::ALL.iter().enumerate() {
             assert_eq!(usize::from(role.number()), index);
             for product in [1, 7, u128::MAX - 1] {

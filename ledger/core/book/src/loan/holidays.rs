@@ -100,12 +100,12 @@ mod tests {
             days_off: vec![day("2026-10-01"), day("2026-10-02")],
             working_days: vec![day("2026-10-10")],
         };
-        assert_eq!(calendar.rolled(day("2026-10-01")), day("2026-10-05"), "two days off and a weekend");
+        assert_eq!(calendar.rolled(day("2026-10-01")), day("2026-10-05"), "two holidays and a weekend");
         assert_eq!(calendar.rolled(day("2026-10-10")), day("2026-10-10"), "a worked Saturday");
         calendar.roll = Roll::Preceding;
         assert_eq!(calendar.rolled(day("2026-10-04")), day("2026-09-30"));
         calendar.roll = Roll::ModifiedFollowing;
-        assert_eq!(calendar.rolled(day("2026-05-31")), day("2026-05-29"), "not into June");
+        assert_eq!(calendar.rolled(day("2026-05-31")), day("2026-05-29"), "must not roll into June");
         assert_eq!(calendar.rolled(day("2026-10-03")), day("2026-10-05"));
     }
 }

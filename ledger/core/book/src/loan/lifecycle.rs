@@ -391,7 +391,7 @@ impl<'a> LoanLifecycle<'a> {
             };
             let row = self.rows.iter_mut().rev().find(|row| is_down_payment_row(row));
             let paid = row.map_or(Money::ZERO, |row| row.pay(Component::Principal, withheld.principal, on));
-            assert!(paid == withheld.principal, "a draw has the down payment that is kept back of it");
+            assert!(paid == withheld.principal, "the withheld down payment must match the draw's down payment row");
             self.movements.push((on, paid));
         }
         if fee.is_positive() {
@@ -591,7 +591,7 @@ pub(super) const fn component_of(kind: ChargeKind) -> Component {
 
 /// Converts a schedule amount to a loan amount.
 pub(super) fn from_terms(money: fen_terms::Money) -> Money {
-    Money::new(i128::try_from(money.get()).expect("a schedule's money is bounded"))
+    Money::new(i128::try_from(money.get()).expect("a schedule amount fits in i128"))
 }
 
 /// Converts a loan amount to a schedule amount.

@@ -81,7 +81,7 @@ pub(crate) struct ProductVersions {
 impl ProductVersions {
     /// Returns the current version.
     pub(crate) fn current(&self) -> &Product {
-        self.versions.last().expect("a product on the shelf has a version")
+        self.versions.last().expect("a product in the catalog has a version")
     }
 
     /// Returns whether a new version would assign an existing funder's position, and therefore its account,
@@ -255,9 +255,9 @@ impl Loans {
 
     /// Returns a specific version of a product.
     pub(crate) fn version(&self, product_id: ProductId, version: u32) -> &Product {
-        let entry = self.products.get(&product_id).expect("a loan's product is on the shelf");
+        let entry = self.products.get(&product_id).expect("a loan's product is in the catalog");
         let index = usize::try_from(version).unwrap_or(usize::MAX).saturating_sub(1);
-        entry.versions.get(index).expect("a loan's version of its product is kept")
+        entry.versions.get(index).expect("a loan's product version is retained")
     }
 
     /// Returns the product version under which a loan was originated.
@@ -274,7 +274,7 @@ impl Loans {
     /// Computes a loan's state as of the business date.
     pub fn life<'a>(&self, loan: &'a Loan) -> LoanLifecycle<'a> {
         let state_of = LoanLifecycle::fold(&loan.contract, &loan.events, self.today());
-        let state_of = state_of.expect("the events of a loan were folded before they were taken");
+        let state_of = state_of.expect("a loan's events were folded successfully before they were accepted");
         LoanLifecycle { posting_behaviour: loan.behaviour, ..state_of }
     }
 
@@ -445,7 +445,7 @@ impl Loans {
         if delta.is_zero() {
             return;
         }
-        let entry = self.products.get_mut(&product_id).expect("a loan's product is on the shelf");
+        let entry = self.products.get_mut(&product_id).expect("a loan's product is in the catalog");
         let held = entry.subsidies.entry(customer(account_id)).or_default();
         *held += delta;
         if held.is_zero() {
@@ -456,8 +456,8 @@ impl Loans {
     /// Creates the record for the loan that an operation opens.
     pub(crate) fn open(&mut self, operation: &LoanOrder, accounts: &Accounts) -> LoanSlot {
         let opening = opening_of(operation);
-        let account = accounts.slot_of(opening.account_id).expect("a plan knows the borrower's account");
-        let entry = self.products.get(&opening.product_id).expect("a plan knows the product");
+        let account = accounts.slot_of(opening.account_id).expect("a planned event's borrower account exists");
+        let entry = self.products.get(&opening.product_id).expect("a planned event's product exists");
         let version = u32::try_from(entry.versions.len()).unwrap_or(u32::MAX);
         let agreement = self.register.agreements.intern(entry.current(), version, &opening.terms, self.behaviour);
         self.open_with_agreement(operation, agreement, account)
@@ -519,7 +519,7 @@ impl Loans {
 
     /// Updates a product's accruals after a change in a loan's unbilled interest.
     fn update_accruals(&mut self, product_id: ProductId, before: &Unbilled, after: &Unbilled) {
-        let entry = self.products.get_mut(&product_id).expect("a loan's product is on the shelf");
+        let entry = self.products.get_mut(&product_id).expect("a loan's product is in the catalog");
         entry.accruals.replace(before, after);
     }
 
@@ -527,11 +527,11 @@ impl Loans {
         let borrowers = self.register.update_indexes(slot, before, accounts);
         let owed = self.register.record(slot).owed();
         let product_id = self.register.agreement(slot).product_id;
-        let entry = self.products.get_mut(&product_id).expect("a loan's product is on the shelf");
+        let entry = self.products.get_mut(&product_id).expect("a loan's product is in the catalog");
         entry.posted.add(change);
         entry.exposure += owed - before.owed();
         let count = entry.borrowers.checked_add_signed(borrowers);
-        entry.borrowers = count.expect("a borrower who goes had come");
+        entry.borrowers = count.expect("the borrower count never goes below zero");
     }
 
     /// Removes a loan from the day-end calendar until its next event.
@@ -554,7 +554,7 @@ impl Loans {
 
 fn opening_of(operation: &LoanOrder) -> &Opening {
     let (LoanAction::OpenLine(opening) | LoanAction::Disburse(opening)) = &operation.act else {
-        panic!("only a line's opening or a draw makes a loan")
+        panic!("only a line opening or a disbursement creates a loan")
     };
     opening
 }

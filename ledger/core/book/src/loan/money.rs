@@ -35,7 +35,7 @@ impl Money {
     /// # Panics
     /// Panics if the value exceeds 2^127 - 1.
     pub fn from_minor(minor_units: u128) -> Self {
-        Self(i128::try_from(minor_units).expect("far below the type's end"))
+        Self(i128::try_from(minor_units).expect("the value fits in i128"))
     }
 
     /// Converts a ledger amount. Returns `None` if it exceeds [`MONEY_MAX`].
@@ -48,7 +48,7 @@ impl Money {
     /// # Panics
     /// Panics if the value is negative, which means that the caller swapped debit and credit.
     pub fn to_amount(self) -> Amount {
-        Amount::new(u128::try_from(self.0).expect("an amount of the books is never negative"))
+        Amount::new(u128::try_from(self.0).expect("a ledger amount is never negative"))
     }
 
     /// Returns whether the amount may enter the book, that is, lies between zero and [`MONEY_MAX`].
@@ -82,14 +82,14 @@ impl fmt::Debug for Money {
 impl Add for Money {
     type Output = Self;
     fn add(self, other: Self) -> Self {
-        Self(self.0.checked_add(other.0).expect("loan money is bounded far below its type"))
+        Self(self.0.checked_add(other.0).expect("loan amounts are bounded and cannot overflow"))
     }
 }
 
 impl Sub for Money {
     type Output = Self;
     fn sub(self, other: Self) -> Self {
-        Self(self.0.checked_sub(other.0).expect("loan money is bounded far below its type"))
+        Self(self.0.checked_sub(other.0).expect("loan amounts are bounded and cannot overflow"))
     }
 }
 

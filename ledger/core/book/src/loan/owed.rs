@@ -104,7 +104,7 @@ impl BalanceIndex {
         };
         debug_assert!(
             state.rows.len() > ROWS_CHECKED_MAX || interest_base == state.accruing_balance_on(day, self.as_of),
-            "sums agree with the rows"
+            "the running sums match the rows"
         );
         interest_base
     }

@@ -325,7 +325,7 @@ impl Loans {
         }
         for slot in self.register.slots().filter(|slot| !self.register.record(*slot).has_moved_away()) {
             let product_id = self.register.agreement(slot).product_id;
-            let product = products.get_mut(&product_id).expect("a loan's product is on the shelf");
+            let product = products.get_mut(&product_id).expect("a loan's product is in the catalog");
             product.add_loan(&self.portfolio_entry(slot, accounts));
         }
         Portfolio { as_of: self.business_date(), products: products.into_values().collect() }

@@ -9,52 +9,55 @@ use fen_terms::{DayCount, Grace, PERIODS_MAX, Percent, Rate, RateBasis, named};
 named! {
     /// The result of `put_product`: the first status in this order that applies. Statuses that are not errors
     /// have no help text.
-    #[allow(missing_docs, reason = "each name says its rule in words; `help` says what to do")]
+    #[allow(missing_docs, reason = "each name describes its rule, and `help` gives the remedy")]
     ProductStatus: u16, help {
         IdMustNotBeZero = 10, "id_must_not_be_zero", "give the product an id";
-        IdMustNotBeIntMax = 20, "id_must_not_be_int_max", "give it a smaller id: the largest is reserved";
-        LedgerMustNotBeZero = 30, "ledger_must_not_be_zero", "state the currency by its ISO 4217 number";
-        LedgerMustNotChange = 40, "ledger_must_not_change", "a product keeps its currency: give another one another id";
-        PeriodsAndDueDatesAreExclusive = 50, "periods_and_due_dates_are_exclusive", "state one of the two";
+        IdMustNotBeIntMax = 20, "id_must_not_be_int_max", "use a smaller id: the largest value is reserved";
+        LedgerMustNotBeZero = 30, "ledger_must_not_be_zero", "specify the currency by its ISO 4217 number";
+        LedgerMustNotChange = 40, "ledger_must_not_change", "a product's currency cannot change: use a different id for another currency";
+        PeriodsAndDueDatesAreExclusive = 50, "periods_and_due_dates_are_exclusive", "specify only one of the two";
         PeriodsOutOfRange = 52, "periods_out_of_range", "state 1 to 1200 instalments";
-        PeriodMustNotBeZero = 54, "period_must_not_be_zero", "count at least one unit a period";
-        DueDatesMustRise = 56, "due_dates_must_rise", "list each day once, in order";
-        AmountOutOfRange = 58, "amount_out_of_range", "state amounts from 0 to 10^18 minor units";
-        AmountBandIsEmpty = 60, "amount_band_is_empty", "let amount_min be at most amount_max";
-        PeriodsBandIsEmpty = 70, "periods_band_is_empty", "let periods_min be at most periods_max";
-        RateBandIsEmpty = 80, "rate_band_is_empty", "let rate_min be at most rate_max";
-        RateTooLarge = 85, "rate_too_large", "state at most 100 per cent a day";
-        RateOutsideBand = 90, "rate_outside_band", "state a rate within rate_min and rate_max, or none";
-        PeriodsOutsideBand = 100, "periods_outside_band", "state periods within periods_min and periods_max, or none";
-        RoundingUnitMustNotBeZero = 102, "rounding_unit_must_not_be_zero", "round to at least a minor unit";
-        GraceTooLong = 104, "grace_too_long", "leave at least the last instalment without grace";
-        DownPaymentMustBeBelowHundred = 110, "down_payment_must_be_below_hundred", "pay down less than 100 per cent";
-        PenaltyMultipleTooLarge = 115, "penalty_multiple_too_large", "state at most 100 times the rate";
-        ClassThresholdsMustRise = 120, "class_thresholds_must_rise", "let each class begin after the one before";
-        StageThresholdsMustRise = 130, "stage_thresholds_must_rise", "let stage 3 begin after stage 2";
-        WriteOffBeforeLoss = 135, "write_off_before_loss", "write off no earlier than a loan is classed as loss";
-        ProvisionRateAboveHundred = 140, "provision_rate_above_hundred", "provide for at most 100 per cent";
-        FunderSharesMustStayBelowHundred = 150, "funder_shares_must_stay_below_hundred", "leave the bank a share";
-        FunderShareMustNotBeZero = 155, "funder_share_must_not_be_zero", "leave out who lends nothing";
-        TooManyFunders = 160, "too_many_funders", "list at most 8";
+        PeriodMustNotBeZero = 54, "period_must_not_be_zero", "make each period at least one unit long";
+        DueDatesMustRise = 56, "due_dates_must_rise", "list each date once, in ascending order";
+        AmountOutOfRange = 58, "amount_out_of_range", "specify amounts from 0 to 10^18 minor units";
+        AmountBandIsEmpty = 60, "amount_band_is_empty", "amount_min must not exceed amount_max";
+        PeriodsBandIsEmpty = 70, "periods_band_is_empty", "periods_min must not exceed periods_max";
+        RateBandIsEmpty = 80, "rate_band_is_empty", "rate_min must not exceed rate_max";
+        RateTooLarge = 85, "rate_too_large", "specify at most 100 percent per day";
+        RateOutsideBand = 90, "rate_outside_band", "specify a rate between rate_min and rate_max, or omit it";
+        PeriodsOutsideBand = 100, "periods_outside_band", "specify periods between periods_min and periods_max, or omit it";
+        RoundingUnitMustNotBeZero = 102, "rounding_unit_must_not_be_zero", "round to at least one minor unit";
+        GraceTooLong = 104, "grace_too_long", "end the grace period before the last instalment";
+        DownPaymentMustBeBelowHundred = 110, "down_payment_must_be_below_hundred", "specify a down payment below 100 percent";
+        PenaltyMultipleTooLarge = 115, "penalty_multiple_too_large", "specify at most 100 times the rate";
+        ClassThresholdsMustRise = 120, "class_thresholds_must_rise", "each class must start after the previous one";
+        StageThresholdsMustRise = 130, "stage_thresholds_must_rise", "stage 3 must start after stage 2";
+        WriteOffBeforeLoss = 135, "write_off_before_loss", "write a loan off no earlier than it is classified as loss";
+        ProvisionRateAboveHundred = 140, "provision_rate_above_hundred", "specify provision rates of at most 100 percent";
+        FunderSharesMustStayBelowHundred = 150, "funder_shares_must_stay_below_hundred", "the bank must retain a share";
+        FunderShareMustNotBeZero = 155, "funder_share_must_not_be_zero", "remove funders with a zero share";
+        TooManyFunders = 160, "too_many_funders", "list at most 8 funders";
         FundersMustDiffer = 170, "funders_must_differ", "list each funder once";
-        TooManyRegions = 180, "too_many_regions", "list at most 1024";
+        TooManyRegions = 180, "too_many_regions", "list at most 1024 regions";
         LimitsContradict = 181, "limits_contradict",
-            "let amount_min be at most the exposure of a borrower, and that at most the whole exposure";
-        FeeShareAboveHundred = 182, "fee_share_above_hundred", "charge at most 100 per cent";
-        LateFeeMustFollowDueDay = 183, "late_fee_must_follow_due_day", "charge it at least one day after the due day";
+            "amount_min must not exceed the exposure limit per borrower, which must not exceed the \
+             total exposure limit";
+        FeeShareAboveHundred = 182, "fee_share_above_hundred", "charge at most 100 percent";
+        LateFeeMustFollowDueDay = 183, "late_fee_must_follow_due_day", "charge it at least one day after the due date";
         TooManyHolidays = 184, "too_many_holidays", "list at most 4096 days";
-        HolidaysMustRise = 185, "holidays_must_rise", "list each day once, in order";
-        WeekHasNoBusinessDay = 186, "week_has_no_business_day", "leave a day of the week to do business on";
-        SubsidyShareAboveHundred = 187, "subsidy_share_above_hundred", "let the party bear at most all of the interest";
-        SubsidyNeedsPlannedInterest = 188, "subsidy_needs_planned_interest", "subsidise only where interest_on is schedule";
-        CompensationShareAboveHundred = 189, "compensation_share_above_hundred", "make good at most all of the loss";
-        IdCollides = 190, "id_collides", "choose another id: a product's control accounts have these numbers";
-        TooManyProducts = 191, "too_many_products", "keep at most 65536 products";
+        HolidaysMustRise = 185, "holidays_must_rise", "list each date once, in ascending order";
+        WeekHasNoBusinessDay = 186, "week_has_no_business_day", "leave at least one business day in the week";
+        SubsidyShareAboveHundred = 187, "subsidy_share_above_hundred", "subsidise at most 100 percent of the interest";
+        SubsidyNeedsPlannedInterest = 188, "subsidy_needs_planned_interest", "a subsidy requires interest_on to be schedule";
+        CompensationShareAboveHundred = 189, "compensation_share_above_hundred", "compensate at most 100 percent of the loss";
+        IdCollides = 190, "id_collides", "choose another id: its control account numbers belong to another product";
+        TooManyProducts = 191, "too_many_products", "at most 65536 products are supported";
         ControlAccountExists = 192, "control_account_exists",
-            "choose another id: an account was opened under the id of one of the product's control accounts";
+            "choose another id: an account already exists with the id of one of the product's \
+             control accounts";
         FundersMustKeepTheirPlace = 195, "funders_must_keep_their_place",
-            "a funder's account goes by its place: list new funders behind those of earlier versions";
+            "a funder's account is determined by its position: list new funders after those of \
+             earlier versions";
         Exists = 200, "exists", "";
         Created = 0, "created", "";
     }

@@ -220,5 +220,5 @@ fn planned_rows(loan: &Loan) -> Vec<Row> {
     let kind = EventKind::Disburse { amount };
     let full_draw = Event { id: 0, effective_on: loan.opened_on, sequence: 0, kind };
     let folded = LoanLifecycle::fold(&loan.contract, &[full_draw], loan.opened_on);
-    folded.expect("a line is opened only on terms that can be kept").rows
+    folded.expect("a credit line is opened only with valid terms").rows
 }

@@ -236,7 +236,7 @@ impl BatchOrder {
         let mut reader = Reader::new(bytes);
         let command = Self::read(&mut reader);
         let command = command.filter(|_| reader.is_at_end());
-        command.ok_or_else(|| format!("{} bytes are not an order to the registry of this release", bytes.len()))
+        command.ok_or_else(|| format!("{} bytes are not a registry command of this release", bytes.len()))
     }
 
     fn read(reader: &mut Reader<'_>) -> Option<Self> {
@@ -298,7 +298,7 @@ impl Batches {
         }
         writer.u32(u32::try_from(self.by_key.len()).unwrap_or(u32::MAX));
         for entry in self.by_key.values() {
-            assert!(entry.file.message_id.len() <= TEXT_BYTES_MAX, "what was entered is short enough");
+            assert!(entry.file.message_id.len() <= TEXT_BYTES_MAX, "registered message ids are within the length limit");
             writer.entry(entry);
         }
         if self.standing != StandingInstructions::default() {
@@ -336,7 +336,7 @@ impl Batches {
         }
         let mut reader = Reader::new(bytes);
         let batches = Self::read(&mut reader).filter(|_| reader.has_only_zeros());
-        batches.ok_or_else(|| "the batches of the checkpoint make no sense".into())
+        batches.ok_or_else(|| "the payment file registry in the checkpoint is malformed".into())
     }
 
     fn read(reader: &mut Reader<'_>) -> Option<Self> {

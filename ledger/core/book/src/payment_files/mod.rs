@@ -442,21 +442,21 @@ impl BatchEntry {
         let is_done = self.state == BatchState::Done;
         let was_approved = file.needs_release && self.state != BatchState::AwaitsRelease;
         let invariants = [
-            (file.key == key && key != 0 && !file.message_id.is_empty(), "its key or its name is another's"),
+            (file.key == key && key != 0 && !file.message_id.is_empty(), "its key or message id is inconsistent"),
             (
                 outcomes <= position && position <= file.items,
-                "it has more outcomes than items looked at, or than items",
+                "its outcomes exceed its processed items, or those exceed its item count",
             ),
-            (!is_done || outcomes == file.items, "it is done, and not every item has an outcome"),
+            (!is_done || outcomes == file.items, "it is done, but not every item has an outcome"),
             (
                 !was_approved
                     || self.state == BatchState::Cancelled
                     || (!self.released_by.is_empty() && self.released_by != file.submitted_by),
-                "it goes on, and no second person has released it",
+                "it is executing without maker-checker approval",
             ),
             (
                 file.ledger.is_zero() || file.sum.is_zero() || self.progress.taken_sum <= file.sum,
-                "it moved more than it comes to",
+                "it transferred more than its total",
             ),
         ];
         let violated = invariants.into_iter().find(|(holds, _)| !holds);

@@ -88,7 +88,7 @@ impl Instruction {
     pub fn fault(&self, name: &str) -> Option<String> {
         let is_valid = self.name == name && !name.is_empty() && self.is_complete();
         (!is_valid)
-            .then(|| format!("standing instruction '{name}': it is another's, or does not say what to do"))
+            .then(|| format!("standing instruction '{name}': its name is inconsistent, or it is incomplete"))
     }
 }
 
@@ -276,7 +276,7 @@ mod tests {
             [BatchStatus::Exists, BatchStatus::AlreadyEnded]
         );
         let standing = batches.standing();
-        assert_eq!(standing.find(Which::OfDay).found.len(), 1, "that day's file is what it was");
+        assert_eq!(standing.find(Which::OfDay).found.len(), 1, "that day's file is unchanged");
         assert_eq!((standing.next_on(), standing.begun()), (None, day("2026-02-28")));
         assert_eq!(batches.audit(), Vec::<String>::new());
         let decoded = Batches::from_bytes(&batches.to_bytes()).unwrap();

@@ -106,7 +106,7 @@ fn final_report_records_where_cancelled_file_stopped() {
     };
     assert_eq!(status(&mut batches, &report(1, 1)), BatchStatus::Created);
     assert_eq!(status(&mut batches, &BatchOrder::Cancel { key: 7, by: by("bo") }), BatchStatus::Created);
-    assert_eq!(status(&mut batches, &report(2, 2)), BatchStatus::Created, "it was under way");
+    assert_eq!(status(&mut batches, &report(2, 2)), BatchStatus::Created, "the item was in flight");
     assert_eq!(status(&mut batches, &report(1, 1)), BatchStatus::AlreadyEnded);
     let entry = batches.get(7).unwrap();
     assert_eq!((entry.state, entry.progress.position), (BatchState::Cancelled, 2));
@@ -128,9 +128,9 @@ fn throughput_is_measured_from_the_last_pause() {
     let many = BatchFile { items: 100, ..file(false) };
     assert_eq!(apply_at(5, &BatchOrder::Enter(Box::new(many))), (5, 0));
     assert_eq!(apply_at(6, &report(10)), (5, 0));
-    assert_eq!(apply_at(600, &report(30)), (600, 30), "it was stopped");
+    assert_eq!(apply_at(600, &report(30)), (600, 30), "the run was interrupted");
     assert_eq!(apply_at(601, &report(40)), (600, 30));
-    assert_eq!(apply_at(602, &report(2)), (602, 2), "another pass begins");
+    assert_eq!(apply_at(602, &report(2)), (602, 2), "a new pass starts");
 }
 
 #[test]
@@ -173,7 +173,7 @@ fn held_file_is_decided_once_and_voided_before_cancellation() {
     assert_eq!(batches.get(7).unwrap().state, BatchState::Done);
 
     assert_eq!(status(&mut batches, &cancel(8)), BatchStatus::Created);
-    assert_eq!(batches.get(8).unwrap().state, BatchState::Voids, "what is reserved is let go first");
+    assert_eq!(batches.get(8).unwrap().state, BatchState::Voids, "reservations are voided first");
     assert_eq!(status(&mut batches, &cancel(8)), BatchStatus::Exists);
     assert_eq!(status(&mut batches, &decide(8, Decision::Post)), BatchStatus::Exists);
     assert_eq!(status(&mut batches, &done(8)), BatchStatus::Created);

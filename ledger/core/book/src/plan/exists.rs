@@ -17,7 +17,7 @@ impl View<'_> {
         }
         let (requested, recorded) = (as_submitted(request.transfer), as_submitted(existing));
         let pending_id = request.transfer.pending_id;
-        let reserved = || self.reserved_record(pending_id).expect("what was posted or voided has a record");
+        let reserved = || self.reserved_record(pending_id).expect("a posted or voided pending transfer has a record");
         let mismatch = difference(&requested, &recorded, reserved);
         match mismatch {
             Some(status) => reject(status, request.timestamp),

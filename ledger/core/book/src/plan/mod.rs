@@ -92,8 +92,8 @@ pub(crate) enum Effect {
     Release { reserved: Amount, flags: TransferFlags },
 }
 
-const NO_OVERFLOW: &str = "the plan proved that the sum fits";
-const RESERVED: &str = "a reservation stands in its account's pending balance until it ends";
+const NO_OVERFLOW: &str = "planning verified that the sum does not overflow";
+const RESERVED: &str = "a reservation remains in its account's pending balance until it is resolved";
 
 fn add(balance: &mut Amount, amount: Amount) {
     *balance = balance.checked_add(amount).expect(NO_OVERFLOW);

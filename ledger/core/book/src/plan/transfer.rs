@@ -285,7 +285,7 @@ fn first_closed(sides: Sides<'_>) -> Option<Status> {
     sides.credit.flags.contains(AccountFlags::CLOSED).then_some(Status::CreditAccountAlreadyClosed)
 }
 
-const SUM_FITS: &str = "pending and posted together fit: overflows_debits and overflows_credits are refused";
+const SUM_FITS: &str = "pending plus posted cannot overflow: overflows_debits and overflows_credits are rejected";
 
 fn debits(account: &Account) -> Amount {
     account.debits_posted.checked_add(account.debits_pending).expect(SUM_FITS)

@@ -225,7 +225,7 @@ impl<'a> View<'a> {
         let in_chain = self.overlay.and_then(|overlay| overlay.resolutions.get(&id));
         let resolved =
             in_chain.or_else(|| self.book.tail.resolution(id)).or_else(|| self.prefetch.resolution(id));
-        PendingState::Resolved(resolved.expect("a pending transfer is open, or a record tells how it ended"))
+        PendingState::Resolved(resolved.expect("a pending transfer is either open or has a resolution record"))
     }
 
     /// Returns the post, void or expiry that resolved a pending transfer.

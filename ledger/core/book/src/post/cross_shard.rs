@@ -32,7 +32,7 @@ impl Book {
     pub(super) fn settle_outgoing(&mut self, plan: &TransferPlan) {
         let id = plan.record.id;
         if self.accounts.get(plan.debit).flags.contains(AccountFlags::AGREED) {
-            let outgoing = *self.pendings.get(id).expect("only what is reserved is posted");
+            let outgoing = *self.pendings.get(id).expect("only a reserved payment is posted");
             self.count_on_posting_date(plan, &outgoing);
         }
         // A payment made by the bank costs the customer nothing and does not count as customer activity.

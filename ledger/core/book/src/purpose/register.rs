@@ -254,7 +254,7 @@ impl Purposes {
             purposes.read_extension(reader)?;
             reader.has_only_zeros().then_some(purposes)
         };
-        read(&mut reader).ok_or_else(|| "the spending rules of the checkpoint make no sense".to_owned())
+        read(&mut reader).ok_or_else(|| "the spending rules in the checkpoint are malformed".to_owned())
     }
 
     /// Passes the serialised state to the callback. Equal books produce equal bytes.

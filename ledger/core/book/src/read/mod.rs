@@ -360,7 +360,7 @@ impl Book {
     }
 }
 
-const REPLAY_INVARIANT: &str = "a record moves balances as it did when it was posted";
+const REPLAY_INVARIANT: &str = "replaying a record changes balances as posting it did";
 
 /// Returns the side of the account at this index among a record's two accounts.
 fn side(index: usize) -> AccountSide {

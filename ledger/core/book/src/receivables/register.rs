@@ -64,7 +64,7 @@ fn to_usize(number: u32) -> usize {
 }
 
 fn to_u32(position: usize) -> u32 {
-    u32::try_from(position).expect("a shard holds fewer than 2^32 claims, parts and handovers")
+    u32::try_from(position).expect("a shard holds fewer than 2^32 claims, parts and assignments")
 }
 
 impl Receivables {
@@ -180,7 +180,7 @@ impl Receivables {
         }
         debug_assert!(
             self.by_account.contains(&(assignment.from, assignment.claim)),
-            "who hands a part on has got one"
+            "an assignor must have received a part earlier"
         );
         self.by_account.insert((assignment.to, assignment.claim));
         if assignment.has(IN_FLIGHT) {
@@ -243,7 +243,7 @@ impl Receivables {
                 self.parts.get_mut(to_usize(position)).amount = part.amount.saturating_sub(portion);
             }
         }
-        assert!(remaining == 0, "the plan proved that the holder has so much");
+        assert!(remaining == 0, "planning verified that the holder has this amount");
         taken
     }
 
@@ -337,7 +337,7 @@ impl Receivables {
             });
             if sum != claim.outstanding || count != claim.parts {
                 errors.push(format!(
-                    "receivable {}: its {count} parts add up to {sum}, and {} of it is not paid",
+                    "receivable {}: its {count} parts add up to {sum}, but {} is outstanding",
                     claim.id, claim.outstanding
                 ));
             }
@@ -387,7 +387,7 @@ impl Receivables {
     /// # Errors
     /// Returns an error message if the bytes and the tables are inconsistent.
     pub(crate) fn restore(tables: ReceivableTables) -> Result<Self, String> {
-        Self::read(tables).ok_or_else(|| "the receivables of the checkpoint make no sense".to_owned())
+        Self::read(tables).ok_or_else(|| "the receivables in the checkpoint are corrupt or inconsistent".to_owned())
     }
 
     fn read(tables: ReceivableTables) -> Option<Self> {

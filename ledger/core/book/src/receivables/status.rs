@@ -4,7 +4,7 @@ use fen_terms::named;
 
 named! {
     /// The result of a receivable command: the first status in this order that applies.
-    #[allow(missing_docs, reason = "each name says its rule in words")]
+    #[allow(missing_docs, reason = "each name describes its rule")]
     ReceivableStatus: u16 {
         ReceivableIdMustNotBeZero = 10, "receivable_id_must_not_be_zero";
         ReceivableIdMustNotBeIntMax = 20, "receivable_id_must_not_be_int_max";

@@ -121,15 +121,15 @@ impl Disk {
     pub(crate) fn recover(&mut self, sealed: &mut Sealed) -> Book {
         self.in_progress = None;
         sealed.truncate(self.checkpoint.header.chunk);
-        let mut restore = Restore::of(&self.checkpoint.header).expect("the same release");
+        let mut restore = Restore::of(&self.checkpoint.header).expect("the checkpoint is from the same release");
         for ((table, page), bytes) in &self.checkpoint.pages {
-            restore.page(*table, *page, bytes).expect("a page that was taken can be restored");
+            restore.page(*table, *page, bytes).expect("a checkpointed page can be restored");
         }
-        let mut book = restore.finish().expect("a whole checkpoint can be restored");
+        let mut book = restore.finish().expect("a complete checkpoint can be restored");
         for (logged, timestamp, reply) in &self.log {
             let command = logged.command();
             let replayed = book.apply(&command, *timestamp, &sealed.prefetch(&command));
-            assert_eq!(replayed, *reply, "a replay (left) answers differently to {command:?}");
+            assert_eq!(replayed, *reply, "the replay (left) returned a different reply to {command:?}");
         }
         book
     }

@@ -207,7 +207,7 @@ impl Harness {
         self.clock = Timestamp::new(self.clock.get() + u64::try_from(command.stamp_count()).unwrap());
         let book_result = self.book.apply(command, self.clock, &Prefetch::nothing());
         let model_result = scenario.model.apply(command, self.clock);
-        assert_eq!(book_result, model_result, "book (left) and model answer differently to {command:?}");
+        assert_eq!(book_result, model_result, "book (left) and model returned different replies to {command:?}");
     }
 
     /// Runs one sequence, comparing book and model after every command.
@@ -275,7 +275,7 @@ struct SequenceGuard<'a>(&'a [Action]);
 impl Drop for SequenceGuard<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("in the world of {:?}", self.0);
+            eprintln!("failing sequence: {:?}", self.0);
         }
     }
 }

@@ -5,7 +5,7 @@
 //! sequence over a small alphabet. `sealed` runs the same random commands while journal chunks fill up, are
 //! evicted and are prefetched.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod crash;
 mod pair;

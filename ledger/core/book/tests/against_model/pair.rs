@@ -89,7 +89,7 @@ impl Pair {
         let prefetch = self.sealed.prefetch(command);
         let book_result = self.book.apply(command, self.clock, &prefetch);
         let model_result = self.model.apply(command, self.clock);
-        assert_eq!(book_result, model_result, "book (left) and model answer differently to {command:?}");
+        assert_eq!(book_result, model_result, "book (left) and model returned different replies to {command:?}");
         self.disk.append(command, self.clock, &book_result);
         book_result
     }
@@ -124,7 +124,7 @@ impl Pair {
             assert_eq!(self.book.account(*id), model_result, "book (left) and model differ in account {id}");
             let book_result = self.book.position(*id).map(|position| (position.limit, position.pendings));
             let model_result = model_result.map(|_| (self.model.limit_of(*id), self.model.pendings_of(*id)));
-            assert_eq!(book_result, model_result, "book (left) and model differ in what account {id} has reserved");
+            assert_eq!(book_result, model_result, "book (left) and model differ in the reservations of account {id}");
         }
     }
 
@@ -211,6 +211,6 @@ impl Pair {
             found.push(chunk.number);
             next = touch.expect("a chunk that an account points to has its opening balance").previous;
         }
-        assert_eq!(found, expected, "the chain of chunks of account {id}");
+        assert_eq!(found, expected, "chunk chain of account {id}");
     }
 }

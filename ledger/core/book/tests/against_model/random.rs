@@ -264,12 +264,12 @@ impl Scenario {
         if self.rng.once_in(4) {
             let Reply::Receipts(receipts) = self.pair.apply(&Command::CreateTransfersWithBalances(events))
             else {
-                panic!("receipts were asked for");
+                panic!("expected a reply with receipts");
             };
             return receipts.iter().map(|receipt| receipt.outcome).collect();
         }
         let Reply::Transfers(outcomes) = self.pair.apply(&Command::CreateTransfers(events)) else {
-            panic!("transfers were asked for");
+            panic!("expected a reply to transfers");
         };
         outcomes
     }
@@ -367,7 +367,7 @@ impl Scenario {
         };
         let events: Vec<ChainEnd> = (0..count).map(event).collect();
         let Reply::ChainEnds(outcomes) = self.pair.apply(&Command::EndChains(&events)) else {
-            panic!("ends of chains were asked for");
+            panic!("expected a reply to chain ends");
         };
         self.multi_member_chain_ends += outcomes.iter().filter(|outcome| outcome.members > 1).count();
         // The chain's members may have used the next ids.
@@ -557,7 +557,7 @@ pub(crate) struct SeedGuard(pub(crate) u64);
 impl Drop for SeedGuard {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            eprintln!("this was seed {} (FEN_SEED={} runs it alone)", self.0, self.0);
+            eprintln!("failing seed: {} (rerun it with FEN_SEED={})", self.0, self.0);
         }
     }
 }
@@ -565,7 +565,7 @@ impl Drop for SeedGuard {
 /// Returns the seeds to run: `count` by default, `FEN_SEEDS` if set, or only `FEN_SEED` if that is set.
 pub(crate) fn seeds(count: u64) -> std::ops::Range<u64> {
     let from_env =
-        |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a seed is a number"));
+        |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a seed must be a number"));
     let all = 0..from_env("FEN_SEEDS").unwrap_or(count);
     let seeds = from_env("FEN_SEED").map_or(all, |seed| seed..seed + 1);
     println!("seeds {seeds:?}");
@@ -591,7 +591,7 @@ fn random_commands_match_the_model() {
             *statuses.entry(*status).or_default() += count;
         }
     }
-    println!("{multi_member_chain_ends} chains were ended whole; {statuses:?}");
+    println!("{multi_member_chain_ends} multi-member chains were ended; {statuses:?}");
     if is_full_run {
         // Check coverage: scenarios that never trigger a rule prove nothing about it.
         let missing = CreateTransferStatus::ALL.iter().filter(|status| {

@@ -33,7 +33,7 @@ fn fill(scenario: &mut Scenario, free_records: usize) {
         let timestamp = Timestamp::new(pair.clock.get() + count as u64);
         let command = Command::CreateTransfers(&events);
         let reply = pair.book.apply(&command, timestamp, &pair.sealed.prefetch(&command));
-        let Reply::Transfers(outcomes) = &reply else { panic!("transfers were asked for") };
+        let Reply::Transfers(outcomes) = &reply else { panic!("expected a reply to transfers") };
         let is_burned = |outcome: &Outcome<_>| outcome.status == CreateTransferStatus::DebitAccountNotFound;
         assert!(outcomes.iter().all(is_burned));
         pair.disk.append(&command, timestamp, &reply);
@@ -65,5 +65,5 @@ fn evicting_chunks_changes_no_reply() {
         }
         sealed += scenario.pair.sealed.chunks.len();
     }
-    assert!(sealed > 0, "a test of the forgotten past must forget something");
+    assert!(sealed > 0, "the test must evict at least one chunk");
 }

@@ -24,7 +24,7 @@ fn certificate_pays_at_maturity_and_less_on_early_withdrawal() {
     };
     let mut closed_early = start_bank();
     closed_early.advance_to(day("2026-04-11"));
-    assert_eq!(closed_early.earned(), (0, 0), "nothing before its end");
+    assert_eq!(closed_early.earned(), (0, 0), "no interest before maturity");
     assert_eq!(closed_early.close(), Status::Created);
     assert_eq!(closed_early.earned().0, 1_000, "100 days at a tenth of the rate");
 
@@ -39,9 +39,9 @@ fn certificate_pays_at_maturity_and_less_on_early_withdrawal() {
     let view = partly_withdrawn.book.deposit(SAVINGS).unwrap();
     assert_eq!((view.accrued, view.next_posting_on), (6_600, Some(day("2029-01-01"))));
     let payable = deposit_control_account(5, DepositRole::InterestPayable);
-    assert_eq!(partly_withdrawn.balance(payable), 6_600, "as if the part had never been there");
+    assert_eq!(partly_withdrawn.balance(payable), 6_600, "as if the withdrawn part had never been deposited");
     partly_withdrawn.advance_to(day("2029-01-02"));
-    assert_eq!((partly_withdrawn.earned().0, partly_withdrawn.balance(payable)), (0, 66), "it begins anew with 666,160");
+    assert_eq!((partly_withdrawn.earned().0, partly_withdrawn.balance(payable)), (0, 66), "it renews with 666,160");
 
     let mut held_to_maturity = start_bank();
     held_to_maturity.advance_to(day("2029-01-02"));
@@ -50,7 +50,7 @@ fn certificate_pays_at_maturity_and_less_on_early_withdrawal() {
     assert_eq!(
         (view.opened_on, view.matures_on),
         (day("2029-01-01"), Some(day("2032-01-01"))),
-        "it begins anew"
+        "it renews"
     );
     assert_eq!(view.earning, 1_109_600);
 }
@@ -81,7 +81,7 @@ fn paid_certificate_interest_can_be_withdrawn_any_time() {
         bank.pay(-30_000);
         bank.pay(-6_500);
         bank.advance_to(day("2027-01-02"));
-        assert_eq!((bank.earned().0, bank.balance(SAVINGS)), (73_000, 1_036_500), "all of it has stayed");
+        assert_eq!((bank.earned().0, bank.balance(SAVINGS)), (73_000, 1_036_500), "the principal is untouched");
         bank.pay(-136_500);
         bank.advance_to(day("2028-01-02"));
         assert_eq!(bank.earned().0, expected_total);

@@ -2,7 +2,7 @@
 //! from its events, loans must reconcile with control accounts, and a checkpoint must capture the complete
 //! state.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::world;
 
@@ -214,7 +214,7 @@ impl Scenario {
             .filter(|row| row.kind == RowKind::Instalment)
             .map(|row| row.due.principal.get())
             .sum();
-        assert_eq!(lent, self.model_terms.principal, "the principal of all instalments is the loan");
+        assert_eq!(lent, self.model_terms.principal, "the principal of all instalments sums to the loan amount");
     }
 }
 

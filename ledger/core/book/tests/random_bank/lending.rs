@@ -228,7 +228,7 @@ impl Bank {
         let command = LoanCommand::Orders(orders);
         self.trace(&command);
         let reply = self.apply(&Command::Loans(&command.encode()));
-        let Reply::Loans(LoanReply::Orders(outcomes)) = reply else { panic!("orders are answered") };
+        let Reply::Loans(LoanReply::Orders(outcomes)) = reply else { panic!("expected a reply to the loan commands") };
         let accepted = ids.iter().zip(outcomes).filter(|(_, outcome)| outcome.status == LoanStatus::Created);
         self.events.extend(accepted.map(|(id, _)| *id));
     }

@@ -8,7 +8,7 @@
 //!
 //! `SEED=7` runs a single scenario; `STORIES=10000` sets the number of scenarios.
 
-#![allow(clippy::unwrap_used, reason = "a panic in a test is its report")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod agreements;
 mod lending;
@@ -256,5 +256,5 @@ fn no_client_command_fails_an_assertion() {
     let scenarios = env_number("STORIES").unwrap_or(DEFAULT_SCENARIOS);
     let fails = |seed: &u64| catch_unwind(AssertUnwindSafe(|| run_scenario(*seed, false))).is_err();
     let failed: Vec<u64> = (0..scenarios).filter(fails).collect();
-    assert_eq!(failed, [0; 0], "run each alone with SEED=...");
+    assert_eq!(failed, [0; 0], "rerun each failing seed with SEED=...");
 }

@@ -1,8 +1,8 @@
 //! A test fixture: a book with one product and two borrowers, which is audited and round-tripped through a
 //! checkpoint after every command.
 
-#![allow(dead_code, reason = "each test file uses its part")]
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(dead_code, reason = "each test file uses only part of this module")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::common;
 
@@ -86,17 +86,17 @@ impl World {
 
     pub(crate) fn run(&mut self, command: &LoanCommand) -> LoanReply {
         let body = command.encode();
-        assert_eq!(LoanCommand::decode(&body).as_ref(), Ok(command), "commands go there and back");
+        assert_eq!(LoanCommand::decode(&body).as_ref(), Ok(command), "commands must round-trip through their encoding");
         let command = Command::Loans(&body);
         self.clock += u64::try_from(command.stamp_count()).unwrap();
         let Reply::Loans(reply) = self.book.apply(&command, Timestamp::new(self.clock), &Prefetch::nothing())
         else {
-            panic!("a loan command has a loan reply")
+            panic!("expected a loan reply to a loan command")
         };
         assert_eq!(self.book.loans().audit(self.book.accounts()), Vec::<String>::new());
         self.pages.checkpoint(&mut self.book, 1);
         let restored = self.pages.restore();
-        assert_eq!(loan_state_bytes(&restored), loan_state_bytes(&self.book), "a checkpoint holds all there is");
+        assert_eq!(loan_state_bytes(&restored), loan_state_bytes(&self.book), "a checkpoint must contain the complete loan state");
         assert_eq!(restored.loans().audit(restored.accounts()), Vec::<String>::new());
         reply
     }
@@ -110,20 +110,20 @@ impl World {
         let Reply::Agreements(outcomes) =
             self.book.apply(&command, Timestamp::new(self.clock), &Prefetch::nothing())
         else {
-            panic!("agreements are answered as such")
+            panic!("expected an agreements reply")
         };
         assert_eq!(outcomes[0].status.name(), "created");
     }
 
     pub(crate) fn put(&mut self, product: &Product) -> ProductStatus {
         let reply = self.run(&LoanCommand::PutProduct(Box::new(product.clone())));
-        let LoanReply::Product(outcome) = reply else { panic!("a product is answered: {reply:?}") };
+        let LoanReply::Product(outcome) = reply else { panic!("expected a product reply, got {reply:?}") };
         outcome.status
     }
 
     pub(crate) fn submit(&mut self, submit: LoanOrder) -> LoanStatus {
         let reply = self.run(&LoanCommand::Orders(vec![submit]));
-        let LoanReply::Orders(outcomes) = reply else { panic!("orders are answered: {reply:?}") };
+        let LoanReply::Orders(outcomes) = reply else { panic!("expected a reply to loan operations, got {reply:?}") };
         outcomes[0].status
     }
 
@@ -144,7 +144,7 @@ impl World {
     pub(crate) fn day_end(&mut self, through: &str) -> LoanStatus {
         loop {
             let reply = self.run(&LoanCommand::DayEnd { through: date(through), loans_max: 0 });
-            let LoanReply::DayEnd(reply) = reply else { panic!("day-end is answered: {reply:?}") };
+            let LoanReply::DayEnd(reply) = reply else { panic!("expected a day-end reply, got {reply:?}") };
             if reply.is_done {
                 return reply.outcome.status;
             }

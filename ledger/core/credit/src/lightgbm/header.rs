@@ -24,24 +24,25 @@ impl<'t> LightGbmHeader<'t> {
         let version = fields.get("version").map_or("", |line| line.text);
         if !matches!(version, "v2" | "v3" | "v4") {
             let message = if version.is_empty() {
-                "is missing: the model was saved by a LightGBM before 2.0.12; train it with a newer one"
+                "is missing: the model was saved by LightGBM older than 2.0.12; train it with a \
+                 newer version"
                     .to_owned()
             } else {
-                format!("'{}' is not known; v2, v3 and v4 are read", super::excerpt(version))
+                format!("'{}' is unknown; supported versions are v2, v3 and v4", super::excerpt(version))
             };
             return Err(FileError::field("version", message));
         }
         for name in ["num_class", "num_tree_per_iteration"] {
             if fields.get(name).is_some_and(|line| line.text != "1") {
                 let line = fields.required(name)?;
-                let message = "only models with one score are read, not those of several classes";
+                let message = "only single-score models are supported, not multiclass models";
                 return Err(FileError::at(line.number, name, message));
             }
         }
         let is_mean = fields.get("average_output").is_some();
         if is_mean && version == "v2" {
-            let message = "random forests of format v2 mean two different things, by the release that saved them; \
-                        train it with LightGBM 2.3 or newer";
+            let message = "random forests in format v2 are ambiguous, because their meaning depends on the release \
+                 that saved them; train the model with LightGBM 2.3 or newer";
             return Err(FileError::field("average_output", message));
         }
         let output = output(&fields)?;
@@ -55,13 +56,13 @@ impl<'t> LightGbmHeader<'t> {
         let infos = self.fields.required("feature_infos")?;
         let count = self.fields.integer("max_feature_idx")?.saturating_add(1);
         if count > FEATURES_MAX {
-            let message = format!("the model has {count} features; at most {FEATURES_MAX} are read");
+            let message = format!("the model has {count} features; the limit is {FEATURES_MAX}");
             return Err(FileError::at(names.number, "feature_names", message));
         }
         for (field, line) in [("feature_names", names), ("feature_infos", infos)] {
             let found = line.text.split(' ').filter(|text| !text.is_empty()).count();
             if found != count {
-                let message = format!("has {found} entries, not {count}; the file is cut off or changed");
+                let message = format!("has {found} entries, not {count}; the file is truncated or modified");
                 return Err(FileError::at(line.number, field, message));
             }
         }
@@ -73,7 +74,7 @@ impl<'t> LightGbmHeader<'t> {
                 return Err(FileError::at(
                     names.number,
                     "feature_names",
-                    format!("'{name}' stands there twice"),
+                    format!("'{name}' appears twice"),
                 ));
             }
             let range = range(info);
@@ -109,7 +110,7 @@ fn output(fields: &NamedFields) -> Result<Output, FileError> {
         // With a trailing "sqrt", the sum would be squared.
         "regression" | "regression_l1" if tokens.next().is_none() => Ok(Output::Sum),
         _ => reject(format!(
-            "'{}' is not read; binary, cross_entropy and regression are, or an objective of one's own",
+            "'{}' is not supported; use binary, cross_entropy, regression or a custom objective",
             super::excerpt(line.text)
         )),
     }

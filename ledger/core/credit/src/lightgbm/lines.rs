@@ -81,7 +81,7 @@ impl<'t> NamedFields<'t> {
             FileError::at(
                 self.first,
                 name,
-                "is missing; the file is cut off, or no model that LightGBM saved",
+                "is missing; the file is truncated or is not a model saved by LightGBM",
             )
         })
     }
@@ -107,7 +107,7 @@ impl<'t> NamedFields<'t> {
             .collect();
         let items = items?;
         if items.len() != count {
-            let message = format!("has {} values, not {count}; the file is cut off or changed", items.len());
+            let message = format!("has {} values, not {count}; the file is truncated or modified", items.len());
             return Err(FileError::at(line.number, name, message));
         }
         Ok(items)
@@ -115,5 +115,5 @@ impl<'t> NamedFields<'t> {
 }
 
 fn invalid_number(line: NumberedLine, name: &str, text: &str) -> FileError {
-    FileError::at(line.number, name, format!("'{}' is not a number that may stand here", super::excerpt(text)))
+    FileError::at(line.number, name, format!("'{}' is not a valid number for this field", super::excerpt(text)))
 }

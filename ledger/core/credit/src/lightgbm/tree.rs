@@ -39,10 +39,10 @@ pub(super) fn read(
     let fields = lines.fields();
     let leaves = fields.integer("num_leaves")?;
     if fields.get("is_linear").is_some_and(|line| line.text != "0") {
-        return Err(FileError::at(title.number, "is_linear", "trees with linear leaves are not read"));
+        return Err(FileError::at(title.number, "is_linear", "trees with linear leaves are not supported"));
     }
     if leaves == 0 || forest.size().saturating_add(leaves) > NODES_MAX {
-        let message = format!("the trees have no leaves, or more than {NODES_MAX} in all");
+        let message = format!("a tree has no leaves, or the trees have more than {NODES_MAX} in total");
         return Err(FileError::at(title.number, "num_leaves", message));
     }
     let values = fields.list("leaf_value", leaves, |text| double(text).ok().and_then(Points::from_f64))?;
@@ -64,7 +64,7 @@ pub(super) fn read(
         let feature = splits.features[split];
         let is_category = splits.decisions[split] & IS_CATEGORICAL != 0;
         let used = categorical_use.get_mut(usize::from(feature)).ok_or_else(|| {
-            FileError::at(title.number, "split_feature", format!("there is no feature {feature}"))
+            FileError::at(title.number, "split_feature", format!("feature {feature} does not exist"))
         })?;
         if used.is_some_and(|used| used != is_category) {
             let message = format!("feature {feature} is a category in one split and a number in another");
@@ -137,7 +137,7 @@ impl Splits {
                     }
                     (_, _) => {
                         let message =
-                            format!("'{child}' at split {split} does not make a tree; the file was changed");
+                            format!("'{child}' at split {split} does not form a valid tree; the file was modified");
                         return Err(FileError::at(line, name, message));
                     }
                 }
@@ -171,7 +171,7 @@ impl Splits {
         if decision & IS_CATEGORICAL != 0 {
             let set = threshold.code().and_then(|code| self.categories.get(usize::try_from(code).ok()?));
             let Some(set) = set else {
-                let message = format!("split {split} asks for categories that are not there");
+                let message = format!("split {split} refers to a category set that does not exist");
                 return Err(FileError::at(line, "cat_boundaries", message));
             };
             return Ok(forest.store_categories(set));
@@ -181,7 +181,7 @@ impl Splits {
             1 => MissingRule::DefaultWithZero,
             2 => MissingRule::DefaultOnly,
             _ => {
-                let message = format!("'{decision}' is not known");
+                let message = format!("'{decision}' is unknown");
                 return Err(FileError::at(line, "decision_type", message));
             }
         };
@@ -217,6 +217,6 @@ fn categories(fields: &NamedFields) -> Result<Vec<Vec<u32>>, FileError> {
     let sets = boundaries.windows(2).map(|ends| words.get(ends[0]..ends[1]).map(<[u32]>::to_vec));
     sets.collect::<Option<_>>().ok_or_else(|| {
         let line = fields.get("cat_boundaries").map_or(0, |line| line.number);
-        FileError::at(line, "cat_boundaries", "do not rise")
+        FileError::at(line, "cat_boundaries", "must be in ascending order")
     })
 }

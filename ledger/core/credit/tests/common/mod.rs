@@ -1,6 +1,6 @@
 //! Test helpers for CSV rows with their expected scores.
 
-#![allow(dead_code, reason = "each test file uses its part")]
+#![allow(dead_code, reason = "each test file uses only some of the helpers")]
 
 use fen_credit::{FeatureReader, FeatureInput, Model, Schema, Scorer, Scratch};
 use std::path::PathBuf;

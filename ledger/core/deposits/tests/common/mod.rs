@@ -1,8 +1,8 @@
 //! Test helpers for building deposits concisely.
 
-#![allow(dead_code, unreachable_pub, reason = "each test file uses its own part")]
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
-#![allow(clippy::wildcard_imports, reason = "terms name most of the crate")]
+#![allow(dead_code, unreachable_pub, reason = "each test file uses only some helpers")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+#![allow(clippy::wildcard_imports, reason = "the terms use most of the crate's types")]
 
 use fen_deposits::*;
 use fen_terms::{Day, Money};

@@ -1,7 +1,7 @@
 //! A reference model of deposit interest. It follows the manual literally, one day at a time, in exact
 //! fractions.
 
-#[allow(clippy::wildcard_imports, reason = "terms name most of the crate")]
+#[allow(clippy::wildcard_imports, reason = "the terms use most of the crate's types")]
 use fen_deposits::*;
 use fen_terms::day::{days_in_month, is_leap_year};
 use fen_terms::{Day, DayCount, Money, RoundingMode};

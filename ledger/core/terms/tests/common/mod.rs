@@ -1,7 +1,7 @@
 //! Concise builders of loan terms for tests.
 
-#![allow(dead_code, unreachable_pub, reason = "each test file uses its own part")]
-#![allow(clippy::unwrap_used, reason = "a panic in a test is the report")]
+#![allow(dead_code, unreachable_pub, reason = "each test file uses only part of this module")]
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 #[path = "random.rs"]
 pub mod random;

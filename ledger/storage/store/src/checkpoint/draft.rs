@@ -69,8 +69,8 @@ impl<'s> Draft<'s> {
     /// # Panics
     /// Panics if `page` is not [`PAGE_BYTES`] bytes long or the draft is finished.
     pub fn put(&mut self, id: PageId, page: &[u8]) -> Result<(), CheckpointError> {
-        assert!(page.len() == PAGE_BYTES, "a page has {PAGE_BYTES} bytes");
-        assert!(!self.finished, "a finished draft takes no more pages");
+        assert!(page.len() == PAGE_BYTES, "a page must be {PAGE_BYTES} bytes");
+        assert!(!self.finished, "cannot add a page to a finished draft");
         let mut location = self.pack(page);
         location.slot = self.allocate_slots(location.slots())?;
         let is_contiguous = to_usize(self.run.first) + self.run.slots == to_usize(location.slot);
@@ -127,7 +127,7 @@ impl<'s> Draft<'s> {
         if header.len() > HEADER_BYTES_MAX {
             return Err(CheckpointError::TooLarge { bytes: header.len(), limit: HEADER_BYTES_MAX });
         }
-        assert!(!self.finished, "a draft is finished once");
+        assert!(!self.finished, "a draft can be finished only once");
         self.write_run()?;
         let pages = Arc::clone(self.store.current.file());
         let number = self.store.last_number + 1;

@@ -8,8 +8,8 @@ use thiserror::Error;
 pub enum CheckpointError {
     /// A manifest is corrupt.
     #[error(
-        "{file} is damaged: {reason}. Nothing was changed. Open the generation before it if the log still reaches back to \
-         it, or restore this node from its peers or from a backup"
+        "{file} is corrupt: {reason}. Nothing was changed. Open the previous generation if the log \
+         still covers it, or restore this node from its peers or from a backup"
     )]
     Corrupt {
         /// The file name.
@@ -19,8 +19,8 @@ pub enum CheckpointError {
     },
     /// A page is corrupt.
     #[error(
-        "page {page} of table {table} is damaged ({file} at byte {offset}). Open the generation before if the log still \
-         reaches back to it, or restore this node from its peers or from a backup"
+        "page {page} of table {table} is corrupt ({file} at byte {offset}). Open the previous \
+         generation if the log still covers it, or restore this node from its peers or from a backup"
     )]
     CorruptPage {
         /// The table number.
@@ -39,7 +39,8 @@ pub enum CheckpointError {
         file: String,
     },
     /// The checkpoint was written by a newer release.
-    #[error("{file} has format version {found}, this release knows up to {supported}: start the newer release")]
+    #[error("{file} has format version {found}, but this release supports only up to {supported}: start the \
+         newer release")]
     Newer {
         /// The file name.
         file: String,
@@ -49,7 +50,7 @@ pub enum CheckpointError {
         supported: u32,
     },
     /// The header exceeds the size limit.
-    #[error("a header of {bytes} bytes is beyond the limit of {limit}")]
+    #[error("a header of {bytes} bytes exceeds the limit of {limit}")]
     TooLarge {
         /// The header's length.
         bytes: usize,
@@ -58,7 +59,8 @@ pub enum CheckpointError {
     },
     /// There is no disk space for the checkpoint. The previous checkpoint and the draft remain valid, so the
     /// call can be retried once space is available.
-    #[error("the disk is full: {file} cannot grow ({source}); the checkpoint before stands; make room")]
+    #[error("the disk is full: {file} cannot grow ({source}); the previous checkpoint is still valid; free \
+         up disk space")]
     Full {
         /// The file name.
         file: String,
@@ -76,7 +78,7 @@ pub enum CheckpointError {
         source: io::Error,
     },
     /// An earlier write or sync failed, so no more checkpoints are written.
-    #[error("checkpoints have stopped after a fault ({cause}): restart the node")]
+    #[error("checkpoints have stopped after an error ({cause}): restart the node")]
     Poisoned {
         /// The earlier error.
         cause: String,

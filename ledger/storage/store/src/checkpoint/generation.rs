@@ -122,7 +122,7 @@ impl Generation {
     /// # Panics
     /// Panics if `page` is not [`PAGE_BYTES`] bytes long.
     pub fn read(&self, id: PageId, page: &mut [u8]) -> Result<bool, CheckpointError> {
-        assert!(page.len() == PAGE_BYTES, "a page has {PAGE_BYTES} bytes");
+        assert!(page.len() == PAGE_BYTES, "a page must be {PAGE_BYTES} bytes");
         let Some(location) = self.manifest.pages.get(&id) else { return Ok(false) };
         let mut stored = vec![0; location.bytes];
         let read_result = self.pages.read_at(&mut stored, location.offset());
@@ -170,7 +170,7 @@ impl Generation {
             };
             let spawned =
                 thread::Builder::new().name("fen-read-ahead".to_owned()).spawn_scoped(scope, read_all);
-            spawned.map_err(CheckpointError::disk(PAGES_NAME, "starting a thread for reading"))?;
+            spawned.map_err(CheckpointError::disk(PAGES_NAME, "starting the read-ahead thread for"))?;
             for result in filled_rx {
                 let (run, pages) = result?;
                 visit_run(&run, &pages, visit)?;

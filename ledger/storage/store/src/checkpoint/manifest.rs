@@ -76,7 +76,7 @@ pub(super) struct Manifest {
 
 impl Manifest {
     pub(super) fn encode(&self) -> Vec<u8> {
-        assert!(self.header.len() <= HEADER_BYTES_MAX, "a header has passed its limit's check");
+        assert!(self.header.len() <= HEADER_BYTES_MAX, "the header size was already checked against the limit");
         let mut bytes = Vec::with_capacity(HEAD_BYTES + self.header.len() + self.pages.len() * ENTRY_BYTES);
         let legacy_slot = |location: &PageLocation| {
             let slots = u32::try_from(SLOTS_PER_LEGACY_SLOT).ok()?;
@@ -112,7 +112,7 @@ impl Manifest {
         let file = name_of(generation);
         let corrupt = |reason| CheckpointError::Corrupt { file: file.clone(), reason };
         let Ok((head, rest)) = ManifestPrefix::read_from_prefix(bytes) else {
-            return Err(corrupt("it is shorter than a manifest"));
+            return Err(corrupt("it is too short to be a manifest"));
         };
         if head.magic != MAGIC {
             return Err(corrupt("it is not a manifest"));
@@ -121,10 +121,10 @@ impl Manifest {
             return Err(CheckpointError::Newer { file, found: head.version, supported: VERSION });
         }
         if head.version == 0 || head.checksum != crc32c::crc32c(&bytes[CHECKSUM_FROM..]) {
-            return Err(corrupt("it fails its checksum"));
+            return Err(corrupt("its checksum does not match"));
         }
         if head.generation != generation || generation == 0 {
-            return Err(corrupt("it bears another number than its name"));
+            return Err(corrupt("its generation number does not match its file name"));
         }
         let header_bytes = usize::try_from(head.header_bytes).unwrap_or(usize::MAX);
         if header_bytes > HEADER_BYTES_MAX || header_bytes > rest.len() {
@@ -133,7 +133,7 @@ impl Manifest {
         let (header, items) = rest.split_at(header_bytes);
         let (items, remainder) = items.as_chunks::<ENTRY_BYTES>();
         if items.len() as u64 != head.pages || !remainder.is_empty() {
-            return Err(corrupt("its length does not fit its pages"));
+            return Err(corrupt("its length does not match its page count"));
         }
         let slot_scale = if head.version == UNCOMPRESSED_VERSION {
             u32::try_from(SLOTS_PER_LEGACY_SLOT).unwrap_or(0)
@@ -230,7 +230,7 @@ mod tests {
             assert!(Manifest::decode(&corrupted, 12).is_err(), "bit {bit}");
         }
         for length in 0..bytes.len() {
-            assert!(Manifest::decode(&bytes[..length], 12).is_err(), "cut at {length}");
+            assert!(Manifest::decode(&bytes[..length], 12).is_err(), "truncated at {length}");
         }
     }
 

@@ -80,7 +80,7 @@ fn check(generation: &Generation) -> Result<u64, CheckpointError> {
         let (expected, version) = expected.next().unwrap();
         assert_eq!(id, expected);
         assert_eq!(page.as_ptr().addr() % 4096, 0);
-        assert!(page == page_of(id, version), "page {id:?} of checkpoint {number} has another version");
+        assert!(page == page_of(id, version), "page {id:?} of checkpoint {number} has the wrong version");
         Ok(())
     })?;
     assert_eq!(expected.next(), None);
@@ -101,7 +101,7 @@ fn successive_checkpoints_are_recovered() {
             assert_eq!(check(&store.current()).unwrap(), number);
             let shared = Arc::new(disk.clone());
             let mut older = PageStore::open_generation(shared, Path::new(DIRECTORY), number - 1).unwrap();
-            assert_eq!(check(&older.current()).unwrap(), number - 1, "the one before is whole");
+            assert_eq!(check(&older.current()).unwrap(), number - 1, "the previous generation is intact");
         }
         assert_eq!(store.previous_generation(), (number > 1).then(|| number - 1));
     }
@@ -112,7 +112,7 @@ fn successive_checkpoints_are_recovered() {
     assert!(page == page_of(id, version));
     assert!(!store.current().read(PageId { table: 3, page: 1 }, &mut page).unwrap());
     let manifests = disk.list(Path::new(DIRECTORY)).unwrap();
-    assert_eq!(manifests.len(), 3, "two manifests and the pages: {manifests:?}");
+    assert_eq!(manifests.len(), 3, "expected two manifests and the page file: {manifests:?}");
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn only_changed_pages_are_written_and_space_is_reused() {
     store.write_checkpoint(ids.iter().map(|id| (*id, page.as_slice())), b"").unwrap();
     let hashes: std::collections::BTreeSet<_> =
         store.current().pages().map(|(_, location)| location.hash).collect();
-    assert_eq!(hashes.len(), 1, "one content, one hash");
+    assert_eq!(hashes.len(), 1, "identical contents have the same hash");
 
     let file = disk.open(&Path::new(DIRECTORY).join(PAGES_NAME)).unwrap();
     for number in 1..40 {
@@ -275,7 +275,7 @@ fn failed_sync_stops_further_writes() {
     assert!(matches!(write(&mut store), Err(CheckpointError::Disk { .. })));
     let error = write(&mut store).unwrap_err();
     assert!(error.to_string().starts_with("checkpoints have stopped after a fault ("), "{error}");
-    assert_eq!(check(&store.current()).unwrap(), 1, "what stands can still be read");
+    assert_eq!(check(&store.current()).unwrap(), 1, "the current checkpoint is still readable");
 }
 
 #[test]
@@ -315,7 +315,7 @@ fn draft_resumes_when_space_is_available() {
                 Err(error) => panic!("{error}"),
             }
         }
-        panic!("there is room");
+        panic!("the call failed despite enough disk space");
     };
     let full_capacity = 300 * PAGE_BYTES as u64;
     let mut draft = store.draft().unwrap();
@@ -362,7 +362,7 @@ fn corrupt_page_is_reported_and_previous_generation_is_intact() {
     let mut older = PageStore::open_generation(shared(), Path::new(DIRECTORY), 3).unwrap();
     assert_eq!(check(&older.current()).unwrap(), 3);
     assert_eq!(write(&mut older).unwrap(), 4);
-    assert_eq!(older.generation(), 5, "the damaged generation's number is not used again");
+    assert_eq!(older.generation(), 5, "the corrupt generation's number is not reused");
     assert_eq!(check(&open(&disk).unwrap().current()).unwrap(), 4);
     let missing = PageStore::open_generation(shared(), Path::new(DIRECTORY), 9).err().unwrap();
     assert!(matches!(missing, CheckpointError::Missing { .. }), "{missing}");
@@ -428,7 +428,7 @@ fn uncompressed_layout_matches_first_release() {
         }
         draft.finish(b"").unwrap();
         let bytes = manifest(&store);
-        assert_eq!(bytes[8], 1, "the number that it knows");
+        assert_eq!(bytes[8], 1, "the format version that the first release supports");
         let file = disk.open(&Path::new(DIRECTORY).join(PAGES_NAME)).unwrap();
         for (index, item) in bytes[64..].as_chunks::<32>().0.iter().enumerate() {
             let slot = u32::from_le_bytes(*item[24..].first_chunk().unwrap());

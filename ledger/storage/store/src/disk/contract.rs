@@ -93,7 +93,7 @@ fn names_are_listed_renamed_and_removed() {
         assert_eq!(disk.list(directory).unwrap(), ["a"]);
         let mut read = [0];
         disk.open(&directory.join("a")).unwrap().read_at(&mut read, 0).unwrap();
-        assert_eq!(&read, b"B", "a rename replaces");
+        assert_eq!(&read, b"B", "a rename replaces the target");
         file.read_at(&mut read, 0).unwrap();
 
         disk.remove(&directory.join("a")).unwrap();

@@ -153,7 +153,7 @@ impl Disk for RealDisk {
     fn create_dir(&self, path: &Path) -> io::Result<()> {
         // If the mount is missing, creating files here would fill the underlying disk.
         if self.lock.is_none() && !self.root.is_dir() {
-            let reason = "it is not there: mount it, or create it";
+            let reason = "it does not exist: mount it or create it";
             return Err(io::Error::new(io::ErrorKind::NotFound, reason));
         }
         fs::create_dir_all(self.resolve(path))

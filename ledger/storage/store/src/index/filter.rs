@@ -138,6 +138,6 @@ mod tests {
         let false_positives = (100_000..200_000).filter(|n| filter.may_contain(fingerprint(*n))).count();
         assert!(false_positives < 1_000, "{false_positives} of 100,000 absent keys pass");
         filter.insert(u64::MAX);
-        assert!(filter.may_contain(u64::MAX), "a forged run may have fingerprints of any width");
+        assert!(filter.may_contain(u64::MAX), "a forged run may contain fingerprints of any width");
     }
 }

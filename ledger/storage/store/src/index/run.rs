@@ -166,7 +166,7 @@ impl<E, W: FnMut(&[u8]) -> Result<(), E>> RunWriter<W> {
     }
 
     fn write_block(&mut self) -> Result<(), E> {
-        assert!(self.pending_entries.is_sorted(), "a run's entries are in order");
+        assert!(self.pending_entries.is_sorted(), "a run's entries are sorted");
         let Some((first, _)) = self.pending_entries.first() else { return Ok(()) };
         self.first_fingerprints.push(*first);
         let fingerprints: Vec<u64> = self.pending_entries.iter().map(|entry| entry.0).collect();
@@ -282,7 +282,7 @@ impl Run {
 
     /// Opens a run, reading and validating its trailer and directory.
     pub(crate) fn open(file: Arc<dyn File>, path: &Path) -> Result<Self, JournalError> {
-        let size = file.size().map_err(|source| JournalError::disk(path, "asking for its size", source))?;
+        let size = file.size().map_err(|source| JournalError::disk(path, "reading its size", source))?;
         let source = SectionFile { file: &*file, path, number: 0 };
         let (range, first) = read_trailer(&source, size)?;
         let source = SectionFile { number: first, ..source };
@@ -296,7 +296,7 @@ impl Run {
             && first_fingerprints.is_sorted()
             && range.start.checked_sub(blocks_end).is_some_and(|length| length > 4 && length % 64 == 4);
         if !in_order {
-            return Err(source.corrupt(Section::Directory, range.start, "its pieces do not lie in a row"));
+            return Err(source.corrupt(Section::Directory, range.start, "its sections are not contiguous and in order"));
         }
         let filter_range = blocks_end..range.start;
         Ok(Self {
@@ -383,7 +383,7 @@ impl Run {
             let read = |out: &mut [u8]| source.read_into(Section::Filter, self.filter_range.start, out);
             let _ = self.filter.set(Filter::filled(bytes / LINE_BYTES * LINE_BYTES, read)?);
         }
-        let error = || self.source().corrupt(Section::Filter, self.filter_range.start, "it could not be kept");
+        let error = || self.source().corrupt(Section::Filter, self.filter_range.start, "it could not be cached");
         self.filter.get().ok_or_else(error)
     }
 
@@ -415,7 +415,7 @@ impl Run {
 
     /// Returns the error for a file whose segments do not match its name.
     pub(crate) fn name_mismatch_error(&self) -> JournalError {
-        self.source().corrupt(Section::Frame, 0, "its segments are not those in its name")
+        self.source().corrupt(Section::Frame, 0, "its segments do not match its name")
     }
 
     /// Returns the error for a block whose entries are not sorted.
@@ -531,7 +531,7 @@ fn read_trailer(source_file: &SectionFile<'_>, size: u64) -> Result<(Range<u64>,
     let number = |offset: usize| bytes[offset..].first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
     let word = |offset: usize| bytes[offset..].first_chunk().map_or(0, |bytes| u32::from_le_bytes(*bytes));
     if bytes[32..] != MAGIC {
-        return Err(source_file.corrupt(Section::Frame, offset, "it does not end as an index run does"));
+        return Err(source_file.corrupt(Section::Frame, offset, "it does not end with the magic number of an index run"));
     }
     if word(24) != crc32c::crc32c(&bytes[..24]) {
         return Err(source_file.corrupt(Section::Frame, offset, "its checksum differs"));
@@ -545,7 +545,7 @@ fn read_trailer(source_file: &SectionFile<'_>, size: u64) -> Result<(Range<u64>,
     }
     let (start, length) = (number(0), number(8));
     if start.checked_add(length) != Some(offset) {
-        return Err(source_file.corrupt(Section::Frame, offset, "it leads nowhere"));
+        return Err(source_file.corrupt(Section::Frame, offset, "its directory offset is invalid"));
     }
     Ok((start..offset, word(16)))
 }

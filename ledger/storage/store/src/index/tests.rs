@@ -139,7 +139,7 @@ fn flipped_bit_gives_an_error_and_never_a_wrong_result() {
         };
         let mut found = 0;
         match candidates(&[run], KeyKind::Id, &ids, RecordNumber::MAX, |_, _| found += 1) {
-            Ok(()) => assert_eq!(found, KEYS, "a flip in the header or in padding"),
+            Ok(()) => assert_eq!(found, KEYS, "the flipped bit is in the header or in padding"),
             Err(JournalError::Corrupt { section, .. }) => sections.push(section),
             Err(other) => panic!("{other}"),
         }
@@ -184,5 +184,5 @@ fn forged_sections_never_cause_a_panic() {
         let _ = merge(&runs, |_| Ok(()));
         opened += 1;
     }
-    assert!(opened > 1_500, "what lies outside the directory is read later");
+    assert!(opened > 1_500, "sections other than the directory are read lazily");
 }

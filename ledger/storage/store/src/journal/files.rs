@@ -113,11 +113,11 @@ impl Files {
         let error = |operation| move |source| JournalError::disk(&self.directory.join(name), operation, source);
         match self.disk.remove(&temp_path) {
             Err(cause) if cause.kind() != io::ErrorKind::NotFound => {
-                return Err(error("removing its old draft")(cause));
+                return Err(error("removing its old temporary file")(cause));
             }
             Ok(()) | Err(_) => {}
         }
-        let file = self.disk.create(&temp_path).map_err(error("creating its draft"))?;
+        let file = self.disk.create(&temp_path).map_err(error("creating its temporary file"))?;
         let (mut end, mut unsynced) = (0, 0);
         let filled = fill(&mut |bytes| {
             for chunk in bytes.chunks(WRITE_CHUNK_BYTES) {
@@ -136,7 +136,7 @@ impl Files {
             let _best_effort = self.disk.remove(&temp_path);
             return Err(cause);
         }
-        self.disk.rename(&temp_path, &path).map_err(error("renaming its draft"))?;
+        self.disk.rename(&temp_path, &path).map_err(error("renaming its temporary file"))?;
         self.disk.sync_dir(&self.directory).map_err(error("syncing its directory"))?;
         Ok(path)
     }

@@ -73,7 +73,7 @@ impl Journal {
         let mut leaves = Vec::with_capacity(CHUNK_RECORDS);
         for position in 0..narrow(CHUNK_RECORDS) {
             let (block, row) = block_of(position);
-            assert!(row < BLOCK_RECORDS, "a row is one of its block");
+            assert!(row < BLOCK_RECORDS, "the row is within its block");
             leaves.push(TreeHash::leaf(reader.record_in(block, row)?.as_bytes()));
         }
         Ok(PerfectTree::new(leaves))

@@ -235,7 +235,7 @@ fn sealing_is_idempotent_and_must_be_in_order() {
 
 /// Asserts the post-crash invariant: every sealed chunk is present, intact and indexed.
 fn check_after_crash(journal: &Journal, chunks: &[(Chunk, Vec<AccountId>)], sealed: u32) {
-    assert!(journal.chunks() >= sealed, "what was sealed is still there");
+    assert!(journal.chunks() >= sealed, "sealed chunks must survive");
     assert_eq!(journal.corruption().len(), 0, "{:?}", journal.corruption());
     for (chunk, _) in &chunks[..wide(journal.chunks())] {
         journal.verify_segment(chunk.number).unwrap();
@@ -279,10 +279,10 @@ fn corrupt_block_does_not_hide_other_blocks() {
         assert_eq!(errors.len(), 1);
         assert!(errors[0].to_string().contains("block"), "{}", errors[0]);
         let missing = statement.len() - results.iter().flatten().count();
-        assert!((1..=BLOCK_RECORDS).contains(&missing), "one block is missing, not {missing} entries");
+        assert!((1..=BLOCK_RECORDS).contains(&missing), "only one block should be missing, but {missing} entries are");
         let lines = journal.account_balances(AccountSlot::new(5), Some(2), &filter);
         let lines: Vec<_> = lines.flatten().collect();
-        assert!(lines.iter().all(|line| statement.contains(line)), "a told balance is right");
+        assert!(lines.iter().all(|line| statement.contains(line)), "every returned balance is correct");
         assert!(lines.last().unwrap().0.number.get() / 65_536 == if reversed { 0 } else { 2 });
     }
     for results in [
@@ -314,7 +314,7 @@ fn missing_segment_is_reported_and_others_remain_readable() {
         assert!(results.into_iter().flatten().eq(expected));
     }
     let lost = fixture.chunks[1].0.records[3].id;
-    assert!(journal.find_transfer(lost).is_err(), "a fault is not an answer");
+    assert!(journal.find_transfer(lost).is_err(), "a missing segment must give an error, not an empty result");
     assert!(journal.find_transfer(fixture.chunks[2].0.records[3].id).unwrap().is_some());
 }
 
@@ -350,7 +350,7 @@ fn merging_changes_no_result() {
     let fixture = fixture(9, 40, Ids::Random);
     let ids: Vec<TransferId> = fixture.records().step_by(5_003).map(|(_, record, _)| record.id).collect();
     let expected = fixture.journal.find_transfers(&ids).unwrap();
-    assert!(fixture.journal.merge_once(7).unwrap(), "they have to wait, and share a filter");
+    assert!(fixture.journal.merge_once(7).unwrap(), "runs that cannot be merged yet share a filter");
     assert!(!fixture.journal.merge_once(7).unwrap());
     assert_eq!(
         (run_files(&fixture.disk).len(), fixture.journal.find_transfers(&ids).unwrap()),
@@ -404,7 +404,7 @@ fn lost_segment_is_restored_by_sealing_or_from_a_replica() {
     // A lagging replica installs the next segment unchanged.
     let disk = MemoryDisk::new();
     let follower = open(&disk);
-    assert!(follower.install_segment(1, &hash, &bytes).is_err(), "not before the one before it");
+    assert!(follower.install_segment(1, &hash, &bytes).is_err(), "a segment cannot be installed before its predecessor");
     let (first_hash, first) = other.read_segment(0).unwrap();
     follower.install_segment(0, &first_hash, &first).unwrap();
     follower.install_segment(1, &hash, &bytes).unwrap();
@@ -417,7 +417,7 @@ fn corrupt_block_is_repaired_from_a_replica() {
     let (hash, bytes) = fixture.journal.read_segment(1).unwrap();
     flip(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
     let journal = open(&fixture.disk);
-    assert!(journal.read_segment(1).is_err(), "damage is not passed on");
+    assert!(journal.read_segment(1).is_err(), "a corrupt segment is not served");
     journal.install_segment(1, &hash, &bytes).unwrap();
     check_after_crash(&journal, &fixture.chunks, 2);
     assert_eq!(journal.records(RecordNumber::ZERO).map(Result::unwrap).count(), 2 * CHUNK_RECORDS);
@@ -504,7 +504,7 @@ fn only_old_and_intact_segments_are_archived() {
     // With the archive unavailable, its segments are reported as missing and the rest is still readable.
     fixture.disk.remove(&Path::new(DIRECTORY).join("archive").join(segment_file_name(&journal, 0))).unwrap();
     let journal = open(&fixture.disk);
-    let [JournalError::Missing { number: 0, .. }] = &journal.corruption()[..] else { panic!("it is missing") };
+    let [JournalError::Missing { number: 0, .. }] = &journal.corruption()[..] else { panic!("expected segment 0 to be missing") };
     assert!(journal.corruption()[0].to_string().contains("archive"));
     assert_eq!(
         journal.record(RecordNumber::new(CHUNK_RECORDS as u64)).unwrap(),

@@ -320,4 +320,4 @@ pub(crate) fn page_and_row(reference: u32) -> (u32, usize) {
     (narrow(reference / PAGE_ACCOUNTS), reference % PAGE_ACCOUNTS)
 }
 
-const _: () = assert!(BLOCKS == 256, "a block's number is one byte");
+const _: () = assert!(BLOCKS == 256, "a block number must fit in one byte");

@@ -17,13 +17,13 @@ pub(crate) struct Malformed {
 /// Converts a count or position to an index.
 #[inline]
 pub(crate) fn wide(value: u32) -> usize {
-    usize::try_from(value).expect("an index of 32 bits fits this machine's addresses")
+    usize::try_from(value).expect("a 32-bit index must fit in usize")
 }
 
 /// Converts an index to the 32 bits that the formats store.
 #[inline]
 pub(crate) fn narrow(value: usize) -> u32 {
-    u32::try_from(value).expect("a segment holds fewer than 2^32 of anything")
+    u32::try_from(value).expect("all counts in a segment are below 2^32")
 }
 
 /// Returns the lower 64 bits.

@@ -136,7 +136,7 @@ pub(crate) struct Block {
 }
 
 const ALL_GROUPS: u8 = u8::MAX;
-const _: () = assert!(GROUPS == 8, "a byte has a bit for each group");
+const _: () = assert!(GROUPS == 8, "the group bitmap must fit in one byte");
 
 #[inline]
 fn narrow_32(value: u64) -> u32 {
@@ -202,7 +202,7 @@ impl Block {
             .iter()
             .all(|side| !matches!(columns.column(*side), Column::OutOfLine(_)));
         if head + GROUPS * group_bytes != extent.length() || !has_accounts {
-            return Err(source.corrupt(part, start, "it says what cannot be"));
+            return Err(source.corrupt(part, start, "its layout is inconsistent"));
         }
         Ok(Self { bytes, columns, group_bytes, groups: if group_bytes == 0 { ALL_GROUPS } else { 0 } })
     }
@@ -232,7 +232,7 @@ impl Block {
     #[inline]
     fn get(&self, column: usize, row: usize) -> u64 {
         if matches!(self.columns.column(column), Column::OutOfLine(_)) {
-            assert!(self.groups >> (row / GROUP_ROWS) & 1 == 1, "only rows that were read are asked for");
+            assert!(self.groups >> (row / GROUP_ROWS) & 1 == 1, "a row must be read before it is accessed");
         }
         self.columns.get(&self.bytes, column, row)
     }

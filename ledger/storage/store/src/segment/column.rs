@@ -426,7 +426,7 @@ pub(crate) fn encode_column(values: &[u64], out: &mut Vec<u8>) {
 
 fn write_linear(values: &[u64], plan: &LinearPlan, out: &mut Vec<u8>) {
     let [width, ..] = plan.width.to_le_bytes();
-    let exceptions = u8::try_from(plan.exceptions).expect("the plan keeps to 255 exceptions");
+    let exceptions = u8::try_from(plan.exceptions).expect("the plan has at most 255 exceptions");
     out.extend_from_slice(&[LINEAR, width, exceptions]);
     put_varint(u128::from(plan.base), out);
     put_varint(u128::from(zigzag(plan.slope)), out);
@@ -441,7 +441,7 @@ fn write_linear(values: &[u64], plan: &LinearPlan, out: &mut Vec<u8>) {
     }
     if plan.exceptions > 0 {
         for index in (0..values.len()).filter(is_exception) {
-            out.push(u8::try_from(index).expect("a column has 256 values at most"));
+            out.push(u8::try_from(index).expect("a column has at most 256 values"));
         }
         for index in (0..values.len()).filter(is_exception) {
             out.extend_from_slice(&values[index].to_le_bytes());
@@ -450,7 +450,7 @@ fn write_linear(values: &[u64], plan: &LinearPlan, out: &mut Vec<u8>) {
 }
 
 fn write_dictionary(values: &[u64], dictionary: &[u64], width: u32, out: &mut Vec<u8>) {
-    out.extend_from_slice(&[DICTIONARY, u8::try_from(dictionary.len()).expect("16 values at most")]);
+    out.extend_from_slice(&[DICTIONARY, u8::try_from(dictionary.len()).expect("a dictionary has at most 16 values")]);
     for value in dictionary {
         out.extend_from_slice(&value.to_le_bytes());
     }
@@ -471,7 +471,7 @@ mod tests {
         bytes.extend_from_slice(&[0; SLACK]);
         let mut cursor = Cursor::new(&bytes, length);
         let column = Column::parse(&mut cursor, values.len()).unwrap();
-        assert_eq!(cursor.offset(), length, "all that was written is read");
+        assert_eq!(cursor.offset(), length, "parsing consumes all encoded bytes");
         let mut filled = vec![0; values.len()];
         column.fill(&bytes, &mut filled);
         assert_eq!(filled, values);
@@ -483,7 +483,7 @@ mod tests {
             let is_match = |index: usize| rows[index / 64] >> (index % 64) & 1 == 1;
             let mut all = [u64::MAX; COLUMN_MAX / 64];
             column.mark(&bytes, values.len(), *value, &mut all);
-            assert_eq!(all, [u64::MAX; COLUMN_MAX / 64], "what another column has marked stays so");
+            assert_eq!(all, [u64::MAX; COLUMN_MAX / 64], "bits set by another column are preserved");
             if index % 16 == 0 {
                 assert!(values.iter().enumerate().all(|(index, other)| is_match(index) == (other == value)));
             }

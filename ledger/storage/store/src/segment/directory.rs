@@ -64,7 +64,7 @@ impl Directory {
         let directory = Self::parse(&mut cursor, body.bytes())
             .map_err(|malformed| source_file.malformed(Section::Directory, range.start, malformed))?;
         if !directory.is_in_order(trailer.start) {
-            return Err(source_file.corrupt(Section::Directory, range.start, "its pieces do not lie in a row"));
+            return Err(source_file.corrupt(Section::Directory, range.start, "its sections are not contiguous"));
         }
         Ok((directory, trailer.segment))
     }
@@ -160,7 +160,7 @@ fn write_trailer(start: u32, length: u32, segment: u32, out: &mut Vec<u8>) {
     out.extend_from_slice(&checksum.to_le_bytes());
     out.extend_from_slice(&[0; 4]);
     out.extend_from_slice(&MAGIC);
-    assert_eq!(out.len() - first, TRAILER_BYTES, "a trailer has its fixed length");
+    assert_eq!(out.len() - first, TRAILER_BYTES, "a trailer has a fixed length");
 }
 
 impl Trailer {
@@ -179,17 +179,17 @@ impl Trailer {
         }
         let [start, length, segment, format, checksum, _] = words;
         if bytes[24..] != MAGIC {
-            return Err(source_file.corrupt(Section::Frame, offset, "it does not end as a segment does"));
+            return Err(source_file.corrupt(Section::Frame, offset, "the segment magic is missing from the trailer"));
         }
         if checksum != crc32c::crc32c(&bytes[..16]) {
-            return Err(source_file.corrupt(Section::Frame, offset, "its checksum differs"));
+            return Err(source_file.corrupt(Section::Frame, offset, "checksum mismatch"));
         }
         if format != FORMAT {
             let file = source_file.path.to_path_buf();
             return Err(JournalError::UnsupportedFormat { file, found: format, supported: FORMAT });
         }
         let end = start.checked_add(length).filter(|end| u64::from(*end) == offset);
-        let end = end.ok_or_else(|| source_file.corrupt(Section::Frame, offset, "it leads nowhere"))?;
+        let end = end.ok_or_else(|| source_file.corrupt(Section::Frame, offset, "the trailer's directory offset is invalid"))?;
         Ok(Self { start, end, segment })
     }
 }

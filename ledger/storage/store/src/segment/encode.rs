@@ -21,7 +21,7 @@ pub fn encode(chunk: &Chunk, account_ids: &[AccountId]) -> Vec<u8> {
     assert_eq!(chunk.records.len(), CHUNK_RECORDS, "only a full chunk is sealed");
     assert_eq!(chunk.slots.len(), CHUNK_RECORDS, "every record has its accounts' slots");
     assert_eq!(chunk.touches.len(), account_ids.len(), "every touched account has its id");
-    assert!(account_ids.len() <= ACCOUNTS_MAX, "a record touches two accounts at most");
+    assert!(account_ids.len() <= ACCOUNTS_MAX, "a record touches at most two accounts");
     let mut encoder = SegmentEncoder::new(chunk, account_ids);
     let mut out = Vec::with_capacity(CHUNK_RECORDS * 48);
     out.extend_from_slice(&MAGIC);
@@ -57,9 +57,9 @@ impl References {
         let capacity = (2 * slots.len()).next_power_of_two().max(16);
         let mut references = Self { entries: vec![0; capacity], shift: 64 - capacity.trailing_zeros() };
         for (reference, slot) in (0u32..).zip(slots) {
-            assert_ne!(slot, NO_SLOT, "an opening balance names an account");
+            assert_ne!(slot, NO_SLOT, "an opening balance must refer to an account");
             let probe = references.probe(slot);
-            assert_eq!(references.entries[probe], 0, "an account is touched once in a chunk");
+            assert_eq!(references.entries[probe], 0, "an account has only one opening balance per chunk");
             references.entries[probe] = (u64::from(slot.get()) + 1) << 32 | u64::from(reference);
         }
         references
@@ -80,7 +80,7 @@ impl References {
     #[inline]
     fn get(&self, slot: AccountSlot) -> u32 {
         let entry = self.entries[self.probe(slot)];
-        assert_ne!(entry, 0, "every account of a record is touched");
+        assert_ne!(entry, 0, "every account of a record has an opening balance");
         u32::try_from(entry & u64::from(u32::MAX)).unwrap_or(0)
     }
 }
@@ -156,8 +156,8 @@ impl<'a> SegmentEncoder<'a> {
         let references: Vec<[u32; 2]> = chunk.slots.iter().map(|slots| slots.map(reference_of)).collect();
         for (record, [debit, credit]) in chunk.records.iter().zip(&references) {
             let id = |reference: &u32| ids.get(wide(*reference)).copied().unwrap_or_default();
-            assert_eq!(record.debit_account_id, id(debit), "a record's account is the one in its slot");
-            assert_eq!(record.credit_account_id, id(credit), "a record's account is the one in its slot");
+            assert_eq!(record.debit_account_id, id(debit), "a record's debit account must match its slot");
+            assert_eq!(record.credit_account_id, id(credit), "a record's credit account must match its slot");
         }
         let postings = Postings::of(&references, ids.len());
         Self { chunk, touches, ids, references, postings, part_posts: &chunk.part_posts }
@@ -167,11 +167,11 @@ impl<'a> SegmentEncoder<'a> {
     fn released(&mut self, position: usize, record: &Transfer) -> Amount {
         let Some((next, rest)) = self.part_posts.split_first() else { return Amount::ZERO };
         if next.position != narrow(position) {
-            assert!(next.position > narrow(position), "part posts stand by rising position");
+            assert!(next.position > narrow(position), "partial posts must be sorted by position");
             return Amount::ZERO;
         }
         self.part_posts = rest;
-        next.pending_amount.checked_sub(record.amount).expect("a post takes at most what was reserved")
+        next.pending_amount.checked_sub(record.amount).expect("a post cannot exceed the reserved amount")
     }
 
     fn encode_blocks(&mut self, directory: &mut Directory, out: &mut Vec<u8>) {
@@ -191,7 +191,7 @@ impl<'a> SegmentEncoder<'a> {
             directory.block_ends.push(narrow(out.len()));
             directory.block_timestamps.push(timestamps);
         }
-        assert!(self.part_posts.is_empty(), "every part post is a record of the chunk");
+        assert!(self.part_posts.is_empty(), "every partial post must refer to a record of the chunk");
     }
 
     /// Returns the accounts of the page that starts with reference `first`.

@@ -39,7 +39,7 @@ impl std::fmt::Display for Section {
                 write!(f, "rows {row} to {} of block {block}", row + GROUP_ROWS - 1)
             }
             Self::AccountPage(number) => write!(f, "account page {number}"),
-            Self::OpeningPage(number) => write!(f, "page of opening balances {number}"),
+            Self::OpeningPage(number) => write!(f, "opening balance page {number}"),
             Self::Filter => f.write_str("filter"),
             Self::WholeFile => f.write_str("whole file"),
         }
@@ -52,7 +52,8 @@ impl std::fmt::Display for Section {
 pub enum JournalError {
     /// The bytes differ from what was written.
     #[error(
-        "{}: {section} at byte {offset} is damaged ({reason}); fetch the file from another replica or a backup",
+        "{}: {section} at byte {offset} is corrupt ({reason}); fetch the file from another replica \
+         or a backup",
         file.display()
     )]
     Corrupt {
@@ -77,8 +78,8 @@ pub enum JournalError {
     },
     /// A segment file is missing.
     #[error(
-        "segment {number} is missing in {} and in its folder archive (if that is a link or a mount, is it there?); \
-         put it back, or fetch it from another replica",
+        "segment {number} is missing from {} and from its archive subdirectory (if that is a link or \
+         a mount, check that it is available); restore it, or fetch it from another replica",
         directory.display()
     )]
     Missing {
@@ -115,8 +116,8 @@ pub enum JournalError {
     },
     /// A segment is intact, but its records differ from those from which its root was computed.
     #[error(
-        "segment {number} is not the one whose records were hashed for a digest: history was replaced; \
-         compare it with another replica and with the digests that others hold"
+        "segment {number} differs from the one whose records were hashed for a digest: history was \
+         replaced; compare it with another replica and with the digests held by third parties"
     )]
     HistoryMismatch {
         /// The segment's number.

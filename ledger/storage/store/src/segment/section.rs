@@ -92,7 +92,7 @@ impl SectionFile<'_> {
         if u32::from_le_bytes(*stored) == checksum(section, self.number, body) {
             Ok(())
         } else {
-            Err(self.corrupt(section, start, "its checksum differs"))
+            Err(self.corrupt(section, start, "checksum mismatch"))
         }
     }
 
@@ -105,7 +105,7 @@ impl SectionFile<'_> {
         if u32::from_le_bytes(crc) == checksum(section, self.number, out) {
             Ok(())
         } else {
-            Err(self.corrupt(section, start, "its checksum differs"))
+            Err(self.corrupt(section, start, "checksum mismatch"))
         }
     }
 
@@ -117,7 +117,7 @@ impl SectionFile<'_> {
     /// Creates the error for a section with a valid checksum but malformed content.
     pub(crate) fn malformed(&self, section: Section, start: u64, malformed: Malformed) -> JournalError {
         let offset = start.saturating_add(u64::try_from(malformed.offset).unwrap_or(0));
-        self.corrupt(section, offset, "it says what cannot be")
+        self.corrupt(section, offset, "the checksum is valid but the content is malformed")
     }
 }
 

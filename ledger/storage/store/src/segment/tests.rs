@@ -29,7 +29,7 @@ fn chunk_round_trips() {
     let (chunk, ids) = sample();
     assert!(!chunk.part_posts.is_empty());
     let bytes = encode(&chunk, &ids);
-    assert_eq!(bytes, encode(&chunk, &ids), "one chunk, one file");
+    assert_eq!(bytes, encode(&chunk, &ids), "encoding is deterministic");
     let segment = open(&bytes).unwrap();
     assert_eq!((segment.number(), segment.first().get()), (1, 65_536));
     let mut reader = SegmentReader::new(Arc::new(open(&bytes).unwrap()));
@@ -107,11 +107,11 @@ fn flipped_bit_is_reported_and_affects_one_section() {
         assert!(open(&good).unwrap().verify(&SegmentHash::of(&bytes)).is_err());
         if let Ok(segment) = open(&bytes) {
             let errors = read_all(&segment, &chunk);
-            assert!(errors.len() <= 1, "one bit damages one piece: {errors:?}");
+            assert!(errors.len() <= 1, "one bit corrupts at most one section: {errors:?}");
             reported += errors.len();
         }
     }
-    assert!(reported > 10, "most bits lie in blocks and pages");
+    assert!(reported > 10, "most bits are in blocks and pages");
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn forged_sections_are_rejected_without_panic() {
     let mut bank = Bank::new(5, 2, Ids::Sequential, 0);
     let block = directory.block(3).unwrap();
     let (head, group) = (block.bytes.start + u64::from(block.head), u64::from(narrow(32 * 8 * 2 + 4)));
-    assert_eq!(block.bytes.end - head, 8 * group, "random ids stand apart, both halves");
+    assert_eq!(block.bytes.end - head, 8 * group, "both halves of random ids are stored out of line");
     let account_page = directory.account_page(1).unwrap();
     let opening_page = directory.opening_page(1).unwrap();
     let end = directory.opening_page_ends.last().unwrap();

@@ -180,7 +180,7 @@ impl Fields {
         for listed in [&self.ledgers, &self.codes] {
             // Zero means "too many to list": a zone with a transfer always lists at least one.
             let values = listed.as_deref().unwrap_or_default();
-            out.push(u8::try_from(values.len()).expect("sixteen at most are listed"));
+            out.push(u8::try_from(values.len()).expect("at most sixteen values are listed"));
             for value in values {
                 put_varint(u128::from(*value), out);
             }

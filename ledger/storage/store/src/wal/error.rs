@@ -8,8 +8,8 @@ use thiserror::Error;
 pub enum WalError {
     /// Bytes that were once durable differ from what was written.
     #[error(
-        "{file} is damaged at byte {offset}: {reason}. Nothing was changed. Restore this node from its peers or from a \
-         backup; do not edit or remove the file"
+        "{file} is corrupt at byte {offset}: {reason}. Nothing was changed. Restore this node from \
+         its peers or from a backup; do not edit or remove the file"
     )]
     Corrupt {
         /// The corrupt file.
@@ -21,14 +21,16 @@ pub enum WalError {
     },
     /// A segment between other segments is missing.
     #[error(
-        "{file} is missing, though parts of the log before and after it exist: put it back, or restore this node"
+        "{file} is missing, although earlier and later log segments exist: restore the file, or \
+         restore this node"
     )]
     Missing {
         /// The missing file.
         file: String,
     },
     /// The log was written by a newer release.
-    #[error("{file} has format version {found}, this release knows up to {supported}: start the newer release")]
+    #[error("{file} has format version {found}, but this release supports only up to {supported}: start the \
+         newer release")]
     NewerFormat {
         /// The file.
         file: String,
@@ -48,7 +50,7 @@ pub enum WalError {
         expected: u64,
     },
     /// A body exceeds the size limit. Nothing was staged.
-    #[error("a body of {bytes} bytes is beyond the limit of {limit}: split the batch")]
+    #[error("a body of {bytes} bytes exceeds the limit of {limit}: split the batch")]
     TooLarge {
         /// The body's length.
         bytes: usize,
@@ -58,7 +60,8 @@ pub enum WalError {
     /// There is no disk space for another segment. Nothing was staged and the log is intact, so the call can
     /// be retried once space is available.
     #[error(
-        "the disk is full: the log needs {bytes} bytes for another segment ({source}); make room and try again"
+        "the disk is full: the log needs {bytes} bytes for another segment ({source}); free disk \
+         space and retry"
     )]
     Full {
         /// Number of bytes needed.
@@ -77,7 +80,7 @@ pub enum WalError {
         source: io::Error,
     },
     /// An earlier write or sync failed, so the state on disk is unknown.
-    #[error("the log has stopped after a fault ({cause}): restart the node; it recovers what was durable")]
+    #[error("the log stopped after an error ({cause}): restart the node to recover all durable data")]
     Poisoned {
         /// The earlier error.
         cause: String,
@@ -99,7 +102,7 @@ pub enum WalError {
         reason: String,
     },
     /// The options are inconsistent.
-    #[error("a log cannot be laid out so: {rule}")]
+    #[error("invalid log options: {rule}")]
     InvalidOptions {
         /// The rule that is violated.
         rule: &'static str,

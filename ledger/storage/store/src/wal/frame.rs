@@ -137,7 +137,7 @@ impl Header {
 
     /// Fills in the frame's location and the body's length and checksum. Call [`Self::seal`] afterwards.
     pub(super) fn set_location(&mut self, segment: SegmentNumber, write_point: WritePoint, body: &[u8]) {
-        assert!(body.len() <= BODY_BYTES_MAX, "a body has passed its limit's check");
+        assert!(body.len() <= BODY_BYTES_MAX, "the body's length was already checked against the limit");
         self.length = u32::try_from(body.len()).unwrap_or(u32::MAX);
         self.body_checksum = checksum_of(body);
         self.segment = segment.get();

@@ -16,7 +16,7 @@ pub struct EntryLocation {
 
 /// An error for an entry that does not directly follow the previous entry of its group.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Error)]
-#[error("group {group}: entry {found} came where {expected} must follow")]
+#[error("group {group}: found entry {found}, expected entry {expected}")]
 pub struct IndexError {
     /// The group whose log has the gap.
     pub group: GroupId,
@@ -228,7 +228,7 @@ mod tests {
         assert_eq!(entries.oldest_segment(), Some(SegmentNumber::new(3)));
         entries.purge(GROUP, index(100), 7);
         assert_eq!(entries.first(GROUP), None);
-        assert!(entries.insert(GROUP, index(20), location(4)).is_ok(), "what was purged may come again");
+        assert!(entries.insert(GROUP, index(20), location(4)).is_ok(), "a purged entry may reappear");
         assert_eq!(entries.last(GROUP), None);
         assert!(entries.insert(GROUP, index(102), location(4)).is_err());
         entries.insert(GROUP, index(101), location(4)).unwrap();

@@ -83,12 +83,12 @@ impl WalReader {
 
         let header = Header::decode(frame.as_slice(), self.identity, position.segment);
         let reason = match header {
-            Some(header) if header.length != position.length => "another frame lies here",
+            Some(header) if header.length != position.length => "a different frame is at this position",
             Some(header) if header.body_checksum == checksum_of(&frame.as_slice()[HEADER_BYTES..]) => {
                 return Ok(StoredEntry { header, frame });
             }
-            Some(_) => "the body fails its checksum",
-            None => "the frame's header fails its checksum",
+            Some(_) => "checksum mismatch in the frame body",
+            None => "checksum mismatch in the frame header",
         };
         // The file may have been released and reused since the lookup, which is not corruption.
         match self.segments.get(position.segment) {

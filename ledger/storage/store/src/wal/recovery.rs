@@ -13,7 +13,7 @@ use crate::disk::{BLOCK_BYTES, Blocks, File};
 const CHUNK_BYTES: usize = 4 << 20;
 
 const _: () =
-    assert!(CHUNK_BYTES >= FRAME_BYTES_MAX + BLOCK_BYTES, "any frame fits a chunk, wherever it begins");
+    assert!(CHUNK_BYTES >= FRAME_BYTES_MAX + BLOCK_BYTES, "a frame must fit in a chunk at any starting offset");
 
 /// The content of a block that was never written.
 static ZEROS: [u8; BLOCK_BYTES] = [0; BLOCK_BYTES];
@@ -152,7 +152,7 @@ impl<'a> SegmentScanner<'a> {
             }
         }
         if self.offset > end {
-            return Err(self.corrupt(end, "a frame crosses the segment's end"));
+            return Err(self.corrupt(end, "a frame crosses the end of the segment"));
         }
         Ok(())
     }
@@ -177,23 +177,23 @@ impl<'a> SegmentScanner<'a> {
         let (offset, expected, identity) = (self.offset, self.expected(), self.identity);
         let segment = self.opening.segment;
         if offset > self.opening.bytes {
-            return Ok(FrameRead::Invalid("a frame lies beyond the segment's size"));
+            return Ok(FrameRead::Invalid("a frame starts beyond the segment size"));
         }
         let head = self.window.view(offset, HEADER_BYTES)?.unwrap_or(&[]);
         let Some(header) = Header::decode(head, identity, segment) else {
-            return Ok(FrameRead::Invalid("no valid frame header where a frame must be"));
+            return Ok(FrameRead::Invalid("expected a valid frame header"));
         };
         let when = header.write_point();
         let is_new_epoch = header.is_start() && !self.is_mid_batch && when.epoch > expected.epoch;
         if when.batch != expected.batch || (when.epoch != expected.epoch && !is_new_epoch) {
-            return Ok(FrameRead::Invalid("a frame of another time lies where the next one must be"));
+            return Ok(FrameRead::Invalid("the frame belongs to a different batch or epoch than expected"));
         }
         let Some(frame) = self.window.view(offset, header.frame_bytes())? else {
-            return Ok(FrameRead::Invalid("a frame goes beyond the file's end"));
+            return Ok(FrameRead::Invalid("a frame extends beyond the end of the file"));
         };
         let body = &frame[HEADER_BYTES..HEADER_BYTES + header.body_bytes()];
         if checksum_of(body) != header.body_checksum {
-            return Ok(FrameRead::Invalid("a frame's body fails its checksum"));
+            return Ok(FrameRead::Invalid("checksum mismatch in a frame body"));
         }
         Ok(FrameRead::Frame(header))
     }
@@ -246,7 +246,7 @@ impl<'a> SegmentScanner<'a> {
                 if header.write_point() > expected {
                     return Err(self.corrupt(
                         self.offset,
-                        "no valid frame here, though one that was written later follows",
+                        "no valid frame at this offset, but a frame written later follows",
                     ));
                 }
                 torn |= header.write_point() == expected;

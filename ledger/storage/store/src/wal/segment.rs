@@ -95,25 +95,25 @@ impl SegmentInfo {
         let file = name_of(segment);
         let corrupt = |reason| WalError::Corrupt { file: file.clone(), offset: 0, reason };
         let Ok((header, _)) = Header::read_from_prefix(block) else {
-            return Err(corrupt("the file is shorter than a segment's header"));
+            return Err(corrupt("the file is shorter than a segment header"));
         };
         if header.magic != MAGIC {
-            return Err(corrupt("this is not a segment of a log"));
+            return Err(corrupt("this is not a segment of a write-ahead log"));
         }
         if header.version > VERSION {
             return Err(WalError::NewerFormat { file, found: header.version, supported: VERSION });
         }
         if header.checksum != crc32c::crc32c(&header.as_bytes()[CHECKSUM_FROM..]) {
-            return Err(corrupt("the segment's header fails its checksum"));
+            return Err(corrupt("checksum mismatch in the segment header"));
         }
         if header.identity != identity {
             return Err(WalError::Foreign { file, found: header.identity, expected: identity });
         }
         if header.segment != segment.get() {
-            return Err(corrupt("the segment's header bears another number than its name"));
+            return Err(corrupt("the segment number in the header does not match the file name"));
         }
         if header.version == 0 || header.bytes > SEGMENT_BYTES_MAX || header.batch == 0 {
-            return Err(corrupt("the segment's header is out of range"));
+            return Err(corrupt("the segment header has a value out of range"));
         }
         let when = WritePoint { epoch: header.epoch, batch: header.batch };
         Ok(Self { segment, bytes: header.bytes, previous_end: header.previous_end, when })
@@ -125,13 +125,13 @@ pub(super) fn check(options: &WalOptions) -> Result<(), WalError> {
     let block = BLOCK_BYTES as u64;
     let rule = |rule| Err(WalError::InvalidOptions { rule });
     if !options.segment_bytes.is_multiple_of(block) {
-        return rule("a segment is a whole number of 4,096-byte blocks");
+        return rule("the segment size must be a multiple of 4,096 bytes");
     }
     if options.segment_bytes < 4 * block || options.segment_bytes > SEGMENT_BYTES_MAX {
-        return rule("a segment has between 16 KiB and 1 GiB");
+        return rule("the segment size must be between 16 KiB and 1 GiB");
     }
     if options.staging_bytes < BLOCK_BYTES || options.staging_bytes as u64 > SEGMENT_BYTES_MAX {
-        return rule("between 4 KiB and 1 GiB are staged");
+        return rule("the staging buffer size must be between 4 KiB and 1 GiB");
     }
     Ok(())
 }

@@ -39,7 +39,7 @@ impl RecordedFrame {
                 assert_eq!(
                     (u64::from(kind), timestamp.get()),
                     (term % 7, index.get() * 10),
-                    "all fields come back"
+                    "all fields must round-trip"
                 );
                 assert_eq!(body.as_ptr().addr() % 64, 0, "bodies are aligned");
                 Self::Entry { group: group.get(), index: index.get(), term, body: body.to_owned() }
@@ -240,7 +240,7 @@ fn recycled_segments_do_not_resurrect_old_entries() {
         }
     }
     let files = disk.list(Path::new(DIRECTORY)).unwrap().len();
-    assert!(files <= 1 + small().spares_max, "space is bounded: {files} files");
+    assert!(files <= 1 + small().spares_max, "disk usage must be bounded: {files} files");
 }
 
 #[test]
@@ -256,7 +256,7 @@ fn opening_from_a_checkpoint_skips_but_retains_older_segments() {
     assert_eq!(opened.recovery.first, from);
     disk.crash(6);
     let mut opened = open(&disk).unwrap();
-    assert_eq!(frames_only(&opened), expect(0..60), "an older checkpoint finds all that it needs");
+    assert_eq!(frames_only(&opened), expect(0..60), "the log must still cover an older checkpoint");
     opened.wal.release(from).unwrap();
     disk.crash(6);
     assert_eq!(frames_only(&open(&disk).unwrap()), expect(first..60));

@@ -381,7 +381,7 @@ impl Wal {
         let body_start = start + HEADER_BYTES;
         let body_end = body_start + body.len();
         let end = start + frame_bytes(body.len());
-        assert!(end <= self.staging.blocks.len(), "a frame is staged where there is room");
+        assert!(end <= self.staging.blocks.len(), "the staging buffer must have capacity for the frame");
         let bytes = self.staging.blocks.as_mut_slice();
         bytes[body_start..body_end].copy_from_slice(body);
         bytes[body_end..end].fill(0);
@@ -416,7 +416,7 @@ impl Wal {
 
     /// Continues in a new segment. The staging buffer must be empty.
     fn rotate(&mut self) -> Result<(), WalError> {
-        assert!(self.staging.used == 0, "a batch lies in one segment");
+        assert!(self.staging.used == 0, "a batch must not span segments");
         let spare = self.spares.take()?;
         let rotated = self.rotate_into(spare);
         self.poison_on_error(rotated)
@@ -457,7 +457,7 @@ impl Wal {
             }
             if padded(self.staging.used + frame) > self.remaining_bytes() {
                 return Err(WalError::InvalidOptions {
-                    rule: "a segment has room for the standing controls of all groups",
+                    rule: "a segment must be large enough for the persistent control records of all groups",
                 });
             }
             self.stage(Header::control(&control), body);
@@ -573,7 +573,7 @@ impl SegmentFile {
         scanner.scan_to(next.previous_end, visit)?;
         scanner.add_totals_to(recovery);
         if next.when.batch != scanner.when.batch + 1 || next.when.epoch < scanner.when.epoch {
-            let reason = "the segment does not continue the one before it";
+            let reason = "the segment does not continue the previous one";
             return Err(WalError::Corrupt { file: name_of(next.segment), offset: 0, reason });
         }
         Ok(())

@@ -97,7 +97,7 @@ impl Lost {
             let page = client.lost(&position).await.map_err(failure)?;
             let transfers = page.transfers.iter().map(records::transfer).collect::<Result<Vec<_>, _>>();
             let transfers = transfers
-                .map_err(|error| Failure::unreachable(format!("a payment cannot be read: {error}")))?;
+                .map_err(|error| Failure::unreachable(format!("cannot decode a payment: {error}")))?;
             if !transfers.is_empty() {
                 let ids: Vec<_> = transfers.iter().map(|transfer| transfer.id).collect();
                 let found = successor.lookup_transfers(&ids).await.map_err(failure)?;

@@ -79,8 +79,8 @@ async fn take_over(arguments: &Promote) -> Result<wire::TakeoverStatus, Failure>
         return Ok(takeover);
     }
     let standby = status.standby.ok_or_else(|| {
-        Failure::rejected("this site is no standby: there is nothing to take over")
-            .help("name an address of the standby with --endpoint")
+        Failure::rejected("this site is not a standby, so it cannot be promoted")
+            .help("specify an address of the standby with --endpoint")
     })?;
     if status.access != "closed" || arguments.confirm.is_some() {
         let question = format!(

@@ -55,7 +55,7 @@ pub(super) fn is_loans_export(path: &Path) -> Result<bool, Failure> {
 
 fn open(path: &Path) -> Result<File, Failure> {
     File::open(path)
-        .map_err(|error| Failure::unreachable(format!("{}: cannot be opened: {error}", path.display())))
+        .map_err(|error| Failure::unreachable(format!("{}: cannot open: {error}", path.display())))
 }
 
 impl LoanFileReader {
@@ -67,7 +67,7 @@ impl LoanFileReader {
         };
         let header = lines.next_value()?.unwrap_or_default();
         if header["version"] != 1 {
-            return Err(lines.error_at_line("it is of a newer release").help("import it with that release"));
+            return Err(lines.error_at_line("the file is from a newer release").help("import it with that release"));
         }
         Ok(lines)
     }
@@ -92,7 +92,7 @@ impl LoanFileReader {
         let value = serde_json::from_str(&text);
         value
             .map(Some)
-            .map_err(|error| self.error_at_line(&format!("{error}")).help("import the file as it was exported"))
+            .map_err(|error| self.error_at_line(&format!("{error}")).help("import the file unmodified"))
     }
 
     pub(super) fn next(&mut self) -> Result<Option<CommandLine>, Failure> {
@@ -100,7 +100,7 @@ impl LoanFileReader {
         if let Some(loan) = value.get_mut("loan") {
             return Ok(Some(CommandLine::Loan(self.line, loan.take())));
         }
-        let record = parse_record(&value).ok_or_else(|| self.error_at_line("this is not what `fen export` writes"))?;
+        let record = parse_record(&value).ok_or_else(|| self.error_at_line("not a valid `fen export` record"))?;
         let applied = record.applied().map_err(|reason| self.error_at_line(&reason))?;
         let timestamp = record.stamp.get();
         let chunk = u64::try_from(TIMESTAMPS_PER_CHUNK).unwrap_or_default();

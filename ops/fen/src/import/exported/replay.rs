@@ -78,11 +78,11 @@ impl<'a> Replay<'a> {
             match (paths.next(), paths.next()) {
                 (path, None) => Ok(path),
                 (_, Some(second)) => Err(Failure::usage(format!(
-                    "{}: one file of its kind is imported at a time",
+                    "{}: only one file of each kind can be imported at a time",
                     second.display()
                 ))
                 .help(
-                    "export the whole ledger into one file of accounts, one of transfers and one of loans",
+                    "export the entire ledger as one accounts file, one transfers file and one loans file",
                 )),
             }
         };
@@ -90,7 +90,7 @@ impl<'a> Replay<'a> {
         if let Some(loans) = loans {
             if accounts.is_none() || transfers.is_none() {
                 return Err(Failure::usage(
-                    "loans are imported together with the accounts and transfers that they are of",
+                    "loans must be imported together with their accounts and transfers",
                 )
                 .help(
                     "fen export --what accounts; fen export; fen import accounts.csv all.csv loans.ndjson",
@@ -195,7 +195,7 @@ impl<'a> Replay<'a> {
             let events: Vec<LimitChange> = limits.iter().map(|(_, change)| *change).collect();
             for ((line, _), status) in limits.iter().zip(self.books.set_limits(&events)?) {
                 if status != SetLimitStatus::Set.name() {
-                    self.summary.reject(*line, &format!("its limit: {status}"));
+                    self.summary.reject(*line, &format!("cannot set the limit: {status}"));
                 }
             }
         }
@@ -392,7 +392,7 @@ impl<'a> Replay<'a> {
             ];
             for ((name, actual), exported) in actual.into_iter().zip(opened.balances) {
                 if actual.get() != exported {
-                    let message = format!("{name} of account {} is {actual} here and was {exported}", account.id);
+                    let message = format!("{name} of account {} is {actual}, but {exported} in the export", account.id);
                     self.summary.reject(opened.line, &message);
                 }
             }
@@ -431,7 +431,7 @@ fn difference(exported: &Value, actual: &Value) -> Option<String> {
     let (name, expected) = fields.find(|(name, value)| actual[name.as_str()] != **value)?;
     let imported = &actual[name.as_str()];
     let is_short = expected.to_string().len() + imported.to_string().len() < 200;
-    Some(if is_short { format!("{name} is {imported} here and was {expected}") } else { format!("{name} differ") })
+    Some(if is_short { format!("{name} is {imported}, but {expected} in the export") } else { format!("mismatch in {name}") })
 }
 
 fn next_command(lines: &mut Option<LoanFileReader>) -> Result<Option<Command>, Failure> {

@@ -54,7 +54,7 @@ impl ExportedRows {
     pub(super) fn open(path: &Path) -> Result<Self, Failure> {
         let name = path.display();
         let file = File::open(path)
-            .map_err(|error| Failure::unreachable(format!("{name}: cannot be opened: {error}")))?;
+            .map_err(|error| Failure::unreachable(format!("{name}: cannot open: {error}")))?;
         let table = Table::open(file, &TableConfig::default())
             .map_err(|error| Failure::rejected(format!("{name}: {error}")))?;
         let header = table.header().to_vec();
@@ -80,8 +80,8 @@ impl ExportedRows {
         let cell = self.text(record, name);
         cell.parse().map_err(|_| {
             let (path, line) = (self.path.display(), record.line);
-            Failure::rejected(format!("{path}: line {line}: {name}: '{cell}' is not what `fen export` writes"))
-                .help("import the file as it was exported; a spreadsheet cuts long numbers")
+            Failure::rejected(format!("{path}: line {line}: {name}: '{cell}' is not a valid `fen export` value"))
+                .help("import the file unmodified; spreadsheets truncate long numbers")
         })
     }
 
@@ -113,8 +113,8 @@ impl ExportedRows {
     pub(super) fn transfer(&self, record: &ExportedRow) -> Result<ExportedTransfer, Failure> {
         if self.number::<u32>(record, "shard")? != 0 {
             let (path, line) = (self.path.display(), record.line);
-            return Err(Failure::rejected(format!("{path}: line {line}: this is the export of a cluster"))
-                .help("restore the cluster from its backup; exports of single ledgers can be imported"));
+            return Err(Failure::rejected(format!("{path}: line {line}: this is an export of a cluster"))
+                .help("restore the cluster from its backup; only exports of single ledgers can be imported"));
         }
         let pending_id: u128 = self.number(record, "pending_id")?;
         let is_expiry = self.text(record, "kind") == "expired";

@@ -87,8 +87,8 @@ impl MappingDraft {
             return Err(rejection("the file is empty".to_owned()));
         }
         let missing = |detail: &str| {
-            rejection(format!("no column is known to have {detail}")).help(format!(
-                "write the mapping by hand, as ops/examples/berka.toml shows; the columns are {}",
+            rejection(format!("no column was recognised as {detail}")).help(format!(
+                "write the mapping by hand, following ops/examples/berka.toml; the columns are {}",
                 header.join(", ")
             ))
         };
@@ -103,7 +103,7 @@ impl MappingDraft {
         let signs = seen.separators().unwrap_or_default();
         let stem = display_path.file_stem().map(|stem| stem.to_string_lossy().into_owned()).unwrap_or_default();
         if let Some(encoding) = assumed_encoding {
-            warnings.push(format!("the encoding is taken to be {encoding}; look at the letters beyond a to z"));
+            warnings.push(format!("the encoding is assumed to be {encoding}; check the non-ASCII characters"));
         }
         warnings.extend(amount.warnings(&header, &rows));
         warnings.extend(amount.duplicate_name_warning(&header));
@@ -125,7 +125,8 @@ impl MappingDraft {
         if let (None, Some(column)) = (draft.account(), draft.filled_column(Role::Account)) {
             let name = &draft.header[column];
             draft.warnings.push(format!(
-                "the accounts in the column {name} may be those of payers and payees: state the customer's own under [account]"
+                "the accounts in column {name} may be those of payers and payees: set the customer's \
+                 own account under [account]"
             ));
         }
         Ok(draft)
@@ -159,13 +160,15 @@ impl MappingDraft {
         };
         let Some(known) = known.filter(|known| decimals(known) == 1) else {
             self.warnings.push(format!(
-                "the column {name} has {list}: import the rows of each currency by a mapping of their own, and leave the others out by [[skip]]"
+                "column {name} contains {list}: import each currency with its own mapping, and \
+                 exclude the others with [[skip]]"
             ));
             return;
         };
         if self.account().is_none() {
             self.warnings.push(format!(
-                "the column {name} has {list}, and an account has one currency: leave the rows of the others out by [[skip]], and import them by a mapping with an account of their own"
+                "column {name} contains {list}, but an account has one currency: exclude the other \
+                 currencies with [[skip]], and import them with a mapping for a separate account"
             ));
         }
         self.currencies = Some((column, known));
@@ -174,7 +177,7 @@ impl MappingDraft {
     /// Sets the currency from its alphabetic code.
     pub(super) fn set_currency(&mut self, code: &str) -> Result<(), Failure> {
         self.currency = Currency::from_code(&code.to_ascii_uppercase());
-        let unknown_currency = || Failure::usage(format!("'{code}' is not a currency of ISO 4217"));
+        let unknown_currency = || Failure::usage(format!("'{code}' is not an ISO 4217 currency code"));
         self.currency.map(|_| ()).ok_or_else(unknown_currency)
     }
 
@@ -250,7 +253,8 @@ impl MappingDraft {
         writeln!(out, "# Proposed by `fen import --guess`. Every key is explained in docs/import.md.")?;
         writeln!(
             out,
-            "# The same for all exports of this bank: rows are known again by it and by the columns of key."
+            "# Keep the same for all exports of this bank: rows are identified by it and by the key \
+             columns."
         )?;
         writeln!(out, "namespace = {}\nkey = [{}]", quoted(&self.namespace), key.join(", "))?;
         let balance = column_names::columns(Role::Balance, &self.header).into_iter().next();
@@ -286,9 +290,9 @@ impl MappingDraft {
         }
         writeln!(
             out,
-            "id = \"derived\" # or \"number\", where the number is the account's id in the books\ncode = 1"
+            "id = \"derived\" # or \"number\", if the number is the account's id in the ledger\ncode = 1"
         )?;
-        writeln!(out, "\n# The other side of every row: an account of the bank's own.")?;
+        writeln!(out, "\n# The other side of every row: an internal account of the bank.")?;
         writeln!(out, "[[contra]]\nname = \"other banks\"\nnumber = 1\ncode = 100\n\n[[code]]\nnumber = 1")?;
         if let Some(column) = balance {
             writeln!(out, "\n[balance]\ncolumn = {}\nopening = \"from the first row\"", self.name(column))?;
@@ -331,7 +335,7 @@ impl MappingDraft {
             let check =
                 if credit.is_empty() || debit.is_empty() || other.iter().any(|word| !column_names::is_neutral(word))
                 {
-                    " # CHECK: which words are which"
+                    " # CHECK: which values mean credit and which debit"
                 } else {
                     ""
                 };
@@ -353,7 +357,7 @@ impl MappingDraft {
                 } else {
                     name
                 };
-                writeln!(out, "\n[[skip]] # CHECK: rows that moved no money of the account")?;
+                writeln!(out, "\n[[skip]] # CHECK: rows that moved no money in this account")?;
                 writeln!(out, "when = {{ {key} = [{}] }}", neutral.join(", "))?;
             }
         }
@@ -422,7 +426,7 @@ impl AmountColumns {
         let positions = (0..header.len()).filter(|index| same_name(&header[*index], &header[duplicate]));
         let positions: Vec<String> = positions.map(|index| (index + 1).to_string()).collect();
         let (name, positions) = (&header[duplicate], positions.join(" and "));
-        Some(format!("the columns {positions} are both called {name}: look which one has what was booked"))
+        Some(format!("columns {positions} are both named {name}: check which one has the booked amount"))
     }
 
     /// Returns a warning if the direction of the amounts is ambiguous.
@@ -430,14 +434,16 @@ impl AmountColumns {
         match self {
             Self::Signed(amount) if rows.len() > 1 && !rows.iter().any(|row| is_negative(&row[*amount])) => {
                 Some(format!(
-                    "no amount in the column {} has a minus: if something else says which way money went, state it under [amount.sign]",
+                    "no amount in column {} is negative: if another column gives the direction, set \
+                     it under [amount.sign]",
                     header[*amount]
                 ))
             }
             Self::BySign { sign, other, .. } if !other.is_empty() => {
                 let values: Vec<&str> = other.iter().take(5).map(String::as_str).collect();
                 Some(format!(
-                    "the column {} says {}, which may be neither received nor paid: look at [amount.sign] and [[skip]]",
+                    "column {} contains {}, which may mean neither credit nor debit: check \
+                     [amount.sign] and [[skip]]",
                     header[*sign],
                     values.join(", ")
                 ))
@@ -471,7 +477,7 @@ fn detect_date(header: &[String], rows: &[Vec<String>], warnings: &mut Vec<Strin
         if let [first, others @ ..] = &fitting[..] {
             if let Some(other) = others.first() {
                 warnings.push(format!(
-                    "the dates fit {first} as well as {other}: say in date.format which one the bank means"
+                    "the dates match both {first} and {other}: set the bank's format in date.format"
                 ));
             }
             return Some((column, first));

@@ -231,7 +231,7 @@ mod tests {
             for format in ["%Y-%m-%d", "%d.%m.%Y", "%d.%m.%y"] {
                 let one = normalized(spellings[0], format);
                 for other in spellings {
-                    assert_eq!(normalized(other, format), one, "{other} by {format}");
+                    assert_eq!(normalized(other, format), one, "{other} with {format}");
                 }
             }
         }
@@ -260,7 +260,7 @@ mod tests {
             assert_eq!(normalized(text, "%d.%m.%Y"), text);
         }
         assert_eq!(normalized("03/04/2026", "%m/%d/%Y"), "03/04/2026");
-        assert_eq!(normalized("3/4/2026", "%d.%m.%Y"), "04.03.2026", "the nearer day");
+        assert_eq!(normalized("3/4/2026", "%d.%m.%Y"), "04.03.2026", "the nearest date wins");
         assert_eq!(normalized("26年3月2日", "%Y-%m-%d"), "2026-03-02");
     }
 

@@ -7,17 +7,17 @@ use super::*;
 /// The expected status of a loan event that is backdated before the last event, which is dated today. Events
 /// are validated against each other in date order.
 const BACKDATED_CASES: &[(Act, &str, &str)] = &[
-    (Act::Repay, "created", "money may have come earlier"),
-    (Act::Prepay, "created", "money may have come earlier"),
-    (Act::Charge, "created", "the loan was there"),
+    (Act::Repay, "created", "the money may have arrived earlier"),
+    (Act::Prepay, "created", "the money may have arrived earlier"),
+    (Act::Charge, "created", "the loan existed"),
     (Act::Waive, "exceeds_owed", "nothing was charged by then"),
     (Act::Recover, "loan_not_written_off", "it was not written off by then"),
     (Act::ChargeBack, "exceeds_repaid", "nothing was repaid by then"),
     (Act::Refund, "exceeds_overpaid", "nothing was overpaid by then"),
-    (Act::Reschedule, "created", "the loan was there"),
-    (Act::ChargeOff, "created", "the loan was there"),
-    (Act::WriteOff, "created", "the loan was there"),
-    (Act::SellLoan, "created", "the loan was there"),
+    (Act::Reschedule, "created", "the loan existed"),
+    (Act::ChargeOff, "created", "the loan existed"),
+    (Act::WriteOff, "created", "the loan existed"),
+    (Act::SellLoan, "created", "the loan existed"),
 ];
 
 fn backdated(operation: Act) -> String {
@@ -30,11 +30,11 @@ fn backdated_events_are_validated_in_date_order() {
         for layout in [Topology::OneBook, Topology::TwoShards] {
             let mut fixture = Fixture::new(layout, true);
             fixture.set_up(*operation);
-            let (case, ledger) = (format!("{operation:?}, dated back, {layout:?}: {reason}"), fixture.ledger());
+            let (case, ledger) = (format!("{operation:?}, backdated, {layout:?}: {reason}"), fixture.ledger());
             assert_eq!(fixture.send(&backdated(*operation)), *expected_status, "{case}");
             fixture.check(&case);
             if *expected_status == "created" && fixture.reverse(*operation, &case) {
-                assert_eq!(fixture.ledger(), ledger, "{case}, taken back");
+                assert_eq!(fixture.ledger(), ledger, "{case}, reversed");
             }
             // A closed month rejects every kind of event.
             fixture = Fixture::new(layout, true);
@@ -67,7 +67,7 @@ fn late_reversal_restores_all_balances() {
         for fixture in [&mut fixture, &mut control] {
             fixture.close_through("2026-03-31");
         }
-        assert_eq!(fixture.ledger(), control.ledger(), "{case}, and stays so");
+        assert_eq!(fixture.ledger(), control.ledger(), "{case}, after further day-ends");
         fixture.check(&case);
     }
 }
@@ -87,7 +87,7 @@ fn reversing_a_sale_refunds_its_discount() {
         });
         let earned =
             fixture.ledger().into_iter().filter(|(id, _)| fen_book::receivables::is_discount_income(*id));
-        assert!(earned.map(|(_, net)| net).sum::<i128>() > 0, "it has earned something by now");
+        assert!(earned.map(|(_, net)| net).sum::<i128>() > 0, "some discount has been earned by now");
         let reversal = reversal_request(Act::SellPart).unwrap().replace(r#""price":"100""#, r#""price":"60""#);
         fixture.send_ok(&reversal);
         for fixture in [&mut fixture, &mut control] {

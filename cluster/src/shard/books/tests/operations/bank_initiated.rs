@@ -36,7 +36,7 @@ fn bank_postings_incur_no_charge_and_do_not_prevent_dormancy() {
         let reversal = pay(reversal_id(paid.id).get(), fixture.shop, fixture.anna, 100);
         assert_eq!(fixture.bank.pay(Transfer { user_data_128: 1, ..reversal }), Status::Created);
         close(&mut fixture, "2026-03-05");
-        assert_eq!(fixture.observe().shop, before - 70, "neither is a payment of the shop's");
+        assert_eq!(fixture.observe().shop, before - 70, "neither counts as a payment by the shop");
         // The shop was paid on 21 January, and only the bank has posted to its account since.
         assert_eq!(fixture.bank.pay(pay(9, fixture.shop, BANK, 1)), Status::DebitAccountIsDormant);
     });

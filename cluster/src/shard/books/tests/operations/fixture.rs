@@ -136,7 +136,7 @@ impl Fixture {
     }
 
     /// Routes a line with one event as a gateway would, and returns the status that the client receives.
-    #[allow(clippy::wildcard_enum_match_arm, reason = "a line of the table is one of these")]
+    #[allow(clippy::wildcard_enum_match_arm, reason = "every line in the table is one of these commands")]
     pub(super) fn send(&mut self, line: &str) -> &'static str {
         let home = self.bank.home(self.anna);
         let all_shards = 0..self.bank.shards.len();
@@ -256,7 +256,7 @@ impl Fixture {
 
     /// Submits a cross-shard sale without making its payment.
     pub(super) fn submit_without_payment(&mut self, line: &str) -> Transfer {
-        let ExecCommand::Agreements(_, mut commands) = self.parse(line) else { panic!("{line} is no order") };
+        let ExecCommand::Agreements(_, mut commands) = self.parse(line) else { panic!("{line} is not an agreement command") };
         let debtor_shard = self.bank.home(commands[0].account_id);
         self.mark_holders(&mut commands, debtor_shard);
         let body = AgreementCommand::Orders(commands).encode();
@@ -377,10 +377,10 @@ impl Fixture {
 
     /// Tries to close Anna's customer record. This fails while she still holds anything, with a status that
     /// names the obstacle.
-    #[allow(clippy::wildcard_enum_match_arm, reason = "nothing is left of the others")]
+    #[allow(clippy::wildcard_enum_match_arm, reason = "the other operations leave nothing open")]
     fn close_anna(&mut self, operation: Act) -> bool {
         const CLOSE: &str = r#"{"op":"set_customer","account_id":"ANNA","state":"closed","ledger":156}"#;
-        assert!(self.send(CLOSE).starts_with("customer_has_a_"), "she has money");
+        assert!(self.send(CLOSE).starts_with("customer_has_a_"), "Anna still has a balance");
         self.withdraw_all();
         let obstacle = match operation {
             Act::Post | Act::PostChain | Act::Void | Act::Lapse => Some("customer_has_a_balance"),
@@ -420,7 +420,7 @@ impl Fixture {
     /// Reverses an operation. Returns `false` if it has no reversal.
     pub(super) fn reverse(&mut self, operation: Act, case: &str) -> bool {
         let Some(reversal) = requests::reversal_request(operation) else { return false };
-        assert_eq!(self.send(&reversal), "created", "{case}, taken back");
+        assert_eq!(self.send(&reversal), "created", "{case}, reversed");
         true
     }
 

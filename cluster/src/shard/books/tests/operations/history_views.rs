@@ -55,7 +55,7 @@ pub(super) fn check(books: &ShardLedger, customers: &[AccountId], cell: &str) {
         assert_eq!(
             feed_totals.get(&account.id).copied().unwrap_or(0),
             net(&account),
-            "{cell}: the feed of {}",
+            "{cell}: change feed of {}",
             account.id
         );
     }

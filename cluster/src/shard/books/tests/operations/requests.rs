@@ -155,7 +155,7 @@ pub(super) fn prerequisites(operation: Act) -> Vec<String> {
 }
 
 /// Returns the request for an operation. Expiry happens by the passage of time instead.
-#[allow(clippy::too_many_lines, reason = "a line for each act")]
+#[allow(clippy::too_many_lines, reason = "one match arm per operation")]
 pub(super) fn request_for(operation: Act) -> String {
     let hundred = r#""amount":"100""#;
     let backdated_day = Day::parse("2025-12-20").unwrap().number().cast_unsigned();
@@ -246,7 +246,7 @@ pub(super) fn request_for(operation: Act) -> String {
 }
 
 /// Returns the request that reverses an operation, if it is reversible.
-#[allow(clippy::wildcard_enum_match_arm, reason = "nothing takes the others back")]
+#[allow(clippy::wildcard_enum_match_arm, reason = "the other operations have no reversal")]
 pub(super) fn reversal_request(operation: Act) -> Option<String> {
     Some(match operation {
         Act::Pay | Act::Post | Act::PostChain => reverse_payment(NOW, "ANNA", "SHOP"),
@@ -332,7 +332,7 @@ fn loan(id: u128, event: &str, fields: &str) -> String {
 }
 
 #[test]
-#[allow(clippy::wildcard_enum_match_arm, reason = "an act is asked for by one of these")]
+#[allow(clippy::wildcard_enum_match_arm, reason = "every operation is one of these commands")]
 fn every_request_maps_to_its_operation() {
     let fixture = Fixture::new(Topology::OneBook, false);
     for operation in ACTS {
@@ -347,6 +347,6 @@ fn every_request_maps_to_its_operation() {
             ExecCommand::Loans(_, events) => of_loan_event(&events[0].clone().into_command().act).to_vec(),
             other => panic!("{operation:?}: {other:?}"),
         };
-        assert!(mapped.contains(operation), "{operation:?} is asked for as {mapped:?}");
+        assert!(mapped.contains(operation), "the request for {operation:?} maps to {mapped:?}");
     }
 }

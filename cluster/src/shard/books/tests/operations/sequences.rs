@@ -34,7 +34,7 @@ fn failed_reversal_succeeds_once_funds_are_available() {
             assert_eq!(fixture.bank.pay(next), expected, "{layout:?}");
             assert_eq!(fixture.observe(), before, "{layout:?}");
         }
-        fixture.check("taken back later");
+        fixture.check("reversed later");
     }
 }
 
@@ -60,12 +60,12 @@ fn spending_rule_remainder_is_paid_across_shards() {
             assert_eq!((after.anna, after.shop), (0, before.shop + before.anna));
             assert_eq!(fixture.bank.shards[home].shard().book().rest_payments(10), []);
         }
-        fixture.check("the rest of a rule");
+        fixture.check("remainder of a spending rule");
     }
 }
 
 /// Sends one command that contains the same event twice, and returns the status of each.
-#[allow(clippy::wildcard_enum_match_arm, reason = "an act is asked for by one of these")]
+#[allow(clippy::wildcard_enum_match_arm, reason = "every operation is one of these commands")]
 fn send_duplicated(fixture: &mut Fixture, operation: Act) -> Vec<String> {
     let twice = |events: &[u8]| [events, events].concat();
     let names = |results: Vec<wire::Result>| results.into_iter().map(|result| result.name).collect();
@@ -133,7 +133,7 @@ fn duplicate_event_in_a_batch_is_applied_once() {
 /// Returns the transfer for an operation in the table.
 fn transfer(fixture: &Fixture, operation: Act) -> Transfer {
     let ExecCommand::CreateTransfers(events) = fixture.parse(&request_for(operation)) else {
-        panic!("{operation:?} is no transfer")
+        panic!("{operation:?} is not a transfer")
     };
     events[0]
 }
@@ -193,7 +193,7 @@ fn linked_openings_count_together() {
         let mut fixture = Fixture::new(Topology::OneBook, false);
         fixture.set_record(&format!(r#","balance_max":"{balance_max}""#));
         let ExecCommand::OpenAccounts(events) = fixture.parse(&request_for(Act::OpenWithBalance)) else {
-            panic!("an account with a balance")
+            panic!("expected an account with an opening balance")
         };
         let (mut first, mut second) = (events[0], events[0]);
         first.account.flags = AccountFlags::LINKED;

@@ -290,7 +290,7 @@ impl Book {
     /// Renews a term deposit with its entire balance, under the product's current terms.
     fn renew(&mut self, index: u32, from: Day) {
         let id = self.deposits.version(self.deposits.record(index).version).id;
-        let (version, _) = self.deposits.product(id).expect("a deposit's product is kept");
+        let (version, _) = self.deposits.product(id).expect("a deposit's product is never removed");
         self.deposits.prune_steps_before(index, Day::MAX);
         self.deposits.details.penalties.remove(&index);
         self.deposits.remove_paid_interest(index);

@@ -126,7 +126,7 @@ impl Book {
             ..DepositRecord::default()
         };
         self.deposits.open(record);
-        let index = self.deposits.of_account(slot).expect("a deposit that was opened has a record");
+        let index = self.deposits.of_account(slot).expect("a deposit that was just opened has a record");
         self.track_paid_interest(index, self.value_dated_balance(index));
         let wakes_on = self.next_posting(index, on);
         self.deposits.wake_on(index, wakes_on);

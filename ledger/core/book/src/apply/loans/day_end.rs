@@ -61,7 +61,7 @@ impl Book {
         let mut budget = if requested == 0 { CHUNK_LOANS } else { requested.min(CHUNK_LOANS) };
         while let Some(day) = self.next_day_to_start().filter(|day| *day <= target) {
             if budget == 0 {
-                assert!(timestamp <= last, "a chunk keeps within its stamps");
+                assert!(timestamp <= last, "a chunk stays within its timestamp range");
                 return reply(self, LoanStatus::Created, false, loans);
             }
             self.skip_to_day_before(day, timestamp);
@@ -92,7 +92,7 @@ impl Book {
                 self.begin_day(day, timestamp);
             }
         }
-        assert!(timestamp <= last, "a chunk keeps within its stamps");
+        assert!(timestamp <= last, "a chunk stays within its timestamp range");
         self.loans.business_date = Some(target);
         // A bank's first business day starts at midnight, as it does for a first loan.
         let is_fifth = self.behaviour() >= Behaviour::FIFTH;
@@ -143,7 +143,7 @@ impl Book {
         for (product, accrual) in &changes {
             let change = accrued(*accrual);
             self.post_product_total(*product, &change, closed, timestamp, prefetch);
-            let versions = self.loans.products.get_mut(product).expect("a product that earns is on the shelf");
+            let versions = self.loans.products.get_mut(product).expect("an accruing product is in the catalog");
             versions.posted.add(&change);
             versions.accruals.posted += *accrual;
         }
@@ -162,7 +162,7 @@ impl Book {
         let marks = PostingTags { first_id: None, counted_spending: 0, loan_id: 0, code: DAY_END_CODE, day: day.number() };
         let posting = Posting { product_id, change, external: None, tags: &marks };
         let posted = self.post_change(&posting, LastTimestamp::After(*timestamp), prefetch);
-        *timestamp = posted.expect("nobody but the bank moves control accounts or takes ids of its own");
+        *timestamp = posted.expect("only the bank posts to control accounts or uses its reserved ids");
     }
 
     /// Rolls loans forward to `day`, up to the given budget. Collects what was due the day before, then bills
@@ -204,7 +204,7 @@ impl Book {
         }
         let loan = loans.loan_at(slot, accounts).into_owned();
         let projection = loans.evaluate(&loan, &loan.events, day);
-        let projection = projection.expect("the events of a loan were folded before they were taken");
+        let projection = projection.expect("a loan's events were folded successfully before they were accepted");
         let change = projection.position.since(&loan.posted);
         loans.store_evaluation(slot, loan, &projection, day, accounts);
         change

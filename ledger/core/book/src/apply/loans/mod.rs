@@ -42,7 +42,7 @@ impl Book {
                 let status = self.put_product(&product, timestamp, prefetch);
                 LoanReply::Product(Outcome { timestamp, status })
             }
-            LoanCommand::Orders(_) => unreachable!("orders are taken above"),
+            LoanCommand::Orders(_) => unreachable!("loan operations are handled above"),
             LoanCommand::DayEnd { through, loans_max } => {
                 LoanReply::DayEnd(self.day_end(through, loans_max, timestamp, prefetch))
             }
@@ -76,7 +76,7 @@ impl Book {
             run::<AccountBatch>(self, &accounts, last, prefetch);
         }
         let registered = self.loans.register_product(product, &self.accounts);
-        registered.expect("a product that comes into force has its control accounts");
+        registered.expect("an activated product has its control accounts");
         self.record_product(product, last);
         ProductStatus::Created
     }
@@ -238,7 +238,7 @@ impl Book {
         self.begin_day(plan.today, self.loans.days.start_boundary(plan.today, before));
         let Self { loans, accounts, .. } = self;
         loans.business_date = Some(plan.today);
-        let versions = loans.products.get_mut(&plan.product_id).expect("a plan knows the product");
+        let versions = loans.products.get_mut(&plan.product_id).expect("a planned event's product exists");
         versions.posted.add(&accrued(plan.accrued));
         versions.accruals.posted += plan.accrued;
         match plan.entry {

@@ -68,7 +68,7 @@ impl Book {
         timestamp: LastTimestamp,
         prefetch: &Prefetch,
     ) -> Result<Timestamp, LoanStatus> {
-        let versions = self.loans.products.get(&posting.product_id).expect("a plan knows the product");
+        let versions = self.loans.products.get(&posting.product_id).expect("a planned event's product exists");
         let ledger = versions.current().ledger;
         let mut leg_buffer = core::mem::take(&mut self.leg_buffer);
         let build_legs = match self.loans.behaviour {
@@ -145,7 +145,7 @@ impl Book {
             let planned = planned.map(|plans| plans.iter().map(compared_fields).collect());
             let direct: Vec<_> =
                 (0..chain.legs.len()).map(|index| compared_fields(&chain.plan(self, index))).collect();
-            assert_eq!(Some(direct), planned, "a posting goes the same way straight and as a chain");
+            assert_eq!(Some(direct), planned, "the fast path and the linked chain produce the same posting");
         }
         for index in 0..chain.legs.len() {
             let plan = chain.plan(self, index);
@@ -261,5 +261,5 @@ const REJECTIONS: [(CreateTransferStatus, LoanStatus); 23] = {
 
 fn loan_status_of(status: CreateTransferStatus) -> LoanStatus {
     let rejection = REJECTIONS.iter().find(|(transfer, _)| *transfer == status);
-    rejection.map(|(_, event)| *event).expect("a planned posting is refused only for what a moment decides")
+    rejection.map(|(_, event)| *event).expect("a planned posting is rejected only because of current balances or a used id")
 }

@@ -170,7 +170,7 @@ fn components(allocation: &Allocation) -> Option<[[Component; 4]; 3]> {
 }
 
 /// Returns the daily penalty rate on overdue principal, or `Some(None)` if there is no penalty interest.
-#[allow(clippy::option_option, reason = "the outer one is 'not ordinary', the inner one 'nothing'")]
+#[allow(clippy::option_option, reason = "the outer None means 'not eligible', the inner None 'no penalty interest'")]
 fn daily_penalty_rate(contract: &Contract) -> Option<Option<PenaltyRate>> {
     let Terms {
         principal: _,

@@ -138,7 +138,7 @@ impl<'a> CompactLoan<'a> {
         let rounding = &self.compact_terms.rounding;
         let exact = days.checked_mul(penalty_rate.numerator);
         let money = exact.and_then(|exact| rounding.mode.divide(exact, penalty_rate.denominator, rounding.to));
-        super::lifecycle::from_terms(money.expect("lateness of bounded principal is bounded"))
+        super::lifecycle::from_terms(money.expect("penalty interest on a bounded principal does not overflow"))
     }
 
     /// Advances the state to the day `to`.

@@ -74,7 +74,7 @@ impl<'a> Rows<'a> {
     pub(super) fn of(compact_terms: &'a CompactTerms, principal: Money, disbursed_on: Day) -> Self {
         let walk = compact_terms.plain.walk(to_terms(principal), disbursed_on);
         Self {
-            walk: walk.expect("the instalments of a compact state were told when it began"),
+            walk: walk.expect("the schedule was validated when the compact state was created"),
             inline: [CompactRow::EMPTY; INLINE_ROWS],
             spilled: Vec::new(),
             calculated: 0,
@@ -87,7 +87,7 @@ impl<'a> Rows<'a> {
         while self.calculated < self.count
             && (self.calculated <= index || self.last().is_none_or(|last| last.due <= day))
         {
-            let row = self.walk.step().expect("the instalments of a compact state were told when it began");
+            let row = self.walk.step().expect("the schedule was validated when the compact state was created");
             match self.inline.get_mut(self.calculated) {
                 Some(slot) => *slot = row.into(),
                 None => self.spilled.push(row.into()),
@@ -103,7 +103,7 @@ impl<'a> Rows<'a> {
     /// Returns a calculated row, or `None` past the end of the schedule.
     pub(super) fn get(&self, index: usize) -> Option<&CompactRow> {
         if index >= self.calculated {
-            assert!(self.calculated == self.count, "a row is made known before it is looked at");
+            assert!(self.calculated == self.count, "a row must be calculated before it is accessed");
             return None;
         }
         match self.inline.get(index) {

@@ -57,7 +57,7 @@ impl Agreements {
     /// Returns the agreement with this number.
     pub(crate) fn get(&self, number: u32) -> &LoanAgreement {
         let index = usize::try_from(number).unwrap_or(usize::MAX);
-        self.all.get(index).expect("a loan's agreement is kept")
+        self.all.get(index).expect("a loan's agreement must exist")
     }
 
     /// Returns the number of agreements.
@@ -93,7 +93,7 @@ impl Agreements {
     ) -> u32 {
         let number = self.find(product.id, version, loan_terms, behaviour).unwrap_or_else(|| {
             let contract =
-                product.contract_under(loan_terms, behaviour).expect("a plan found that the terms can be kept");
+                product.contract_under(loan_terms, behaviour).expect("the terms were validated during planning");
             let bytes = key(product.id, version, loan_terms, behaviour);
             self.blobs.write(&bytes);
             self.add(bytes, product, version, loan_terms, &contract)

@@ -29,7 +29,7 @@ impl BlobStore {
     /// Appends an entry and returns the number of its first line.
     pub(crate) fn write(&mut self, bytes: &[u8]) -> u32 {
         let position = u32::try_from(self.lines.len()).expect("a blob store has fewer than 2^32 lines");
-        let len = u32::try_from(bytes.len()).expect("an entry is as short as a command");
+        let len = u32::try_from(bytes.len()).expect("an entry is no longer than a command");
         let mut entry = Vec::with_capacity(bytes.len().saturating_add(4));
         entry.extend_from_slice(&len.to_le_bytes());
         entry.extend_from_slice(bytes);

@@ -82,7 +82,7 @@ impl Events {
     pub(super) fn read_from_blobs(&self, event: &EventRecord) -> LoanOrder {
         let read = u32::try_from(event.amount).ok().and_then(|index| self.blobs.read(index));
         let order = read.and_then(|(bytes, _)| Reader::new(&bytes).order());
-        order.expect("what is in the blob store was written as an order")
+        order.expect("the event blob store must contain only valid loan commands")
     }
 
     /// Writes a command to the blob store.
@@ -94,7 +94,7 @@ impl Events {
 
     /// Adds a record.
     pub(super) fn add(&mut self, event: EventRecord) -> u32 {
-        let slot = u32::try_from(self.table.push(event)).expect("a shard takes fewer than 2^32 loan orders");
+        let slot = u32::try_from(self.table.push(event)).expect("a shard holds fewer than 2^32 loan commands");
         self.index.insert(hash_of(event.id), slot);
         self.highest.record(event.id);
         slot

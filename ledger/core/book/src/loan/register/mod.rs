@@ -149,14 +149,14 @@ impl Register {
     pub(crate) fn run(&self, slot: LoanSlot) -> Option<CompactLoan<'_>> {
         let compact = self.record(slot).compact()?;
         let ordinary = self.agreement(slot).ordinary.as_ref();
-        Some(CompactLoan::load(compact, ordinary.expect("a compact state is of an ordinary contract")))
+        Some(CompactLoan::load(compact, ordinary.expect("a compact state requires an ordinary contract")))
     }
 
     /// Returns a loan's compact state, if it has one, with a summary as of `today`.
     pub(crate) fn compact_summary(&self, slot: LoanSlot, today: Day) -> Option<(CompactState, CompactSummary)> {
         let compact = self.record(slot).compact()?;
         let ordinary = self.agreement(slot).ordinary.as_ref();
-        let compact_summary = compact.summary(ordinary.expect("a compact state is of an ordinary contract"), today);
+        let compact_summary = compact.summary(ordinary.expect("a compact state requires an ordinary contract"), today);
         Some((compact, compact_summary))
     }
 
@@ -301,6 +301,6 @@ impl Register {
         }
         let event = self.events.add(event_record);
         let record = self.records.get_mut(to_usize(slot));
-        record.last_event = event.checked_add(1).expect("a shard takes fewer than 2^32 loan orders");
+        record.last_event = event.checked_add(1).expect("a shard holds fewer than 2^32 loan commands");
     }
 }

@@ -57,7 +57,7 @@ fn day(number: i32) -> Day {
 }
 
 fn to_u64(money: Money) -> u64 {
-    u64::try_from(money.get()).expect("a record's money is bounded, and never negative")
+    u64::try_from(money.get()).expect("an amount in a record is bounded and never negative")
 }
 
 fn to_money(minor_units: u64) -> Money {
@@ -94,7 +94,7 @@ impl LoanRecord {
         self.interest_paid = to_u64(compact.interest_paid);
         self.late_settled = to_u64(compact.settled_penalty_interest);
         self.late_paid = to_u64(compact.current_penalty_paid);
-        self.late_days = u64::try_from(compact.overdue_principal_days).expect("bounded principal bears bounded days");
+        self.late_days = u64::try_from(compact.overdue_principal_days).expect("bounded principal implies a bounded `late_days`");
         self.settled = compact.settled;
         self.as_of = compact.as_of.number();
     }

@@ -375,7 +375,7 @@ impl Loans {
     /// Returns an error message if the bytes and the tables are inconsistent.
     pub(crate) fn restore(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Result<Self, String> {
         Self::assemble(bytes, tables, accounts)
-            .ok_or_else(|| "the loans of the checkpoint make no sense".to_owned())
+            .ok_or_else(|| "the loans in the checkpoint are corrupt or inconsistent".to_owned())
     }
 
     fn assemble(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Option<Self> {

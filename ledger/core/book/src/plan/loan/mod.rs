@@ -44,7 +44,7 @@ pub(crate) struct LoanPlan {
 }
 
 /// The register update for an operation.
-#[allow(clippy::large_enum_variant, reason = "the large one is the ordinary one, and lives for one event")]
+#[allow(clippy::large_enum_variant, reason = "the large variant is the common one and lives for only one event")]
 pub(crate) enum RegisterUpdate {
     /// A new or updated compact state.
     CompactState {
@@ -108,7 +108,7 @@ impl Planner<'_> {
         self.check_identity(operation)?;
         let mut plan = self.plan_new(operation).map_err(|status| (status, None))?;
         self.check_replay(operation, &plan).map_err(|status| (status, None))?;
-        let accruals = &self.loans.products.get(&plan.product_id).expect("a plan knows the product").accruals;
+        let accruals = &self.loans.products.get(&plan.product_id).expect("a planned event's product exists").accruals;
         plan.accrued = match &plan.entry {
             RegisterUpdate::CompactState { unbilled: (before, after), .. } => {
                 accruals.change(before, after, plan.today)

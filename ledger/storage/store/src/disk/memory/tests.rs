@@ -26,7 +26,7 @@ fn crash_keeps_any_subset_of_sectors() {
         let surviving = bytes(&disk, "file");
         assert_eq!(surviving.len(), 1536);
         for sector in surviving.chunks(512) {
-            assert!(sector.iter().all(|byte| *byte == sector[0]), "a sector is written whole");
+            assert!(sector.iter().all(|byte| *byte == sector[0]), "a sector is written atomically");
         }
         seen.insert([surviving[0], surviving[512], surviving[1024]]);
         assert!(file.sync().is_err(), "handles do not outlive a crash");

@@ -20,11 +20,11 @@ fn run_session(disk: &MemoryDisk, run: &mut Run, entries: u64) -> Result<u64, Wa
         assert_eq!(
             frames_only(&opened),
             expect(first..next),
-            "what comes back is whole, in order, without gaps"
+            "recovered entries must be intact, ordered and contiguous"
         );
     }
-    assert!(next >= run.committed, "entry {} was answered and is gone: {next} follows", run.committed - 1);
-    assert!(next <= run.submitted, "nothing comes back that was not asked for");
+    assert!(next >= run.committed, "entry {} was acknowledged but is lost: the next index is {next}", run.committed - 1);
+    assert!(next <= run.submitted, "recovered an entry that was never submitted");
     run.committed = next;
     run.submitted = run.submitted.max(next);
     for index in next..next + entries {
@@ -105,7 +105,7 @@ fn data_from_a_failed_sync_is_rewritten() {
         disk.kill();
         run_session(&disk, &mut run, 5).unwrap_or_else(|error| panic!("sync {after}: {error}"));
         disk.crash(after);
-        run_session(&disk, &mut run, 5).unwrap_or_else(|error| panic!("sync {after}, then the power: {error}"));
+        run_session(&disk, &mut run, 5).unwrap_or_else(|error| panic!("sync {after}, then power failure: {error}"));
     }
 }
 
